@@ -13,6 +13,7 @@ import os
 import statistics
 import sys
 import time
+from urllib.parse import urlencode
 
 from backends.access.swarm_link import RelayPolicy, ViaSwarm
 from backends.api import ExecRequest, Interest
@@ -24,6 +25,7 @@ from backends.swarm import SwarmCluster, open_swarm
 from tests.lab import images
 from tests.lab import lab as labs
 from tests.lab.lab import Lab
+from tests.lab.relay import CREATE
 from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec
 
 _SERVICE, _MEGABYTES = "measured", 100
@@ -116,6 +118,26 @@ async def _upload(cluster: SwarmCluster, key: Key) -> float:
     return _MEGABYTES / seconds
 
 
+def _docker_alone(lab: Lab, *, overlay: bool) -> float:
+    """Seconds until a plain service runs on all workers, on the host network or on a new overlay."""
+    manager, began, network = lab.manager, time.perf_counter(), "host"
+    if overlay:
+        network = manager.api("POST", "/networks/create", {"Name": "plain", "Driver": "overlay", "Internal": True})[
+            "Id"
+        ]
+    options = ("--mode=global", "--constraint=node.role==worker", "--endpoint-mode=dnsrr", "--stop-signal=SIGKILL")
+    manager.docker(*CREATE, "--name=plain", f"--network={network}", *options, images.BOX, "sleep", "9999")
+    tasks = "/tasks?" + urlencode({"filters": '{"service": ["plain"]}'})
+    while sum(task["Status"]["State"] == "running" for task in manager.api("GET", tasks)) < len(lab.nodes) - 1:
+        time.sleep(0.1)
+    seconds = time.perf_counter() - began
+    manager.docker("service", "rm", "plain")
+    time.sleep(7.0)  # the nodes remove the tasks' containers
+    if overlay:
+        manager.docker("network", "rm", network)
+    return seconds
+
+
 def _medians(lab: Lab, way: str, runs: int) -> dict[str, float]:
     words = ("env", "-C", str(REPOSITORY), sys.executable, "-m", "tests.lab.relay_bench", "--measure", way)
     results = []
@@ -147,6 +169,9 @@ def main() -> None:
                 columns["overlay"] = _medians(lab, "overlay", options.runs)
             finally:
                 lab.manager.run("iptables", "-D", *_FIREWALL)
+            for way in ("host network", "overlay"):
+                times = [_docker_alone(lab, overlay=way == "overlay") for _ in range(options.runs)]
+                columns[way]["Docker alone: a task on each worker, s"] = statistics.median(times)
         finally:
             lab.manager.docker("service", "rm", _SERVICE)
     print(f"| {options.nodes} nodes |", *(f"{way} |" for way in columns), "\n|--|--|--|--|")
