@@ -65,7 +65,7 @@ class RelayRecord(Struct, frozen=True):
 
     action: Literal["start", "connection", "end", "sweep"]
     """``start`` is recorded before anything is created for a node that had no link, and ``connection`` whenever
-    the login to a node's task has succeeded. ``sweep`` removed leftovers.
+    a node's task has responded. ``sweep`` removed leftovers.
     """
     names: tuple[str, ...]
     """The names of the nodes; for ``sweep``, those of the removed objects."""

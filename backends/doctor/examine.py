@@ -129,7 +129,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
     started, at = time.monotonic(), time.time()
     probes = OneShotProbes(cluster.inside, cluster.snapshot.node_name)
     view, first = await _collect(cluster, probes, ())
-    measured = confirmed(first, first)
+    measured = confirmed(first, first)  # drops only the pairs of nodes with unfinished tests
     faults = _faults(view, measured)
     if any(fault.cause not in _PERSISTENT for fault in faults):
         # A starting or stopping task briefly looks like a fault. The starts of one-shot tasks are delay enough.

@@ -46,7 +46,7 @@ class Measurements:
     names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
     """DNS answers from a task's resolver, by node ID and task ID."""
     untested: frozenset[PortCheck] = frozenset()
-    """The port tests that one-shot tasks could not finish."""
+    """The port tests and pings that one-shot tasks could not finish."""
 
 
 async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
@@ -64,7 +64,7 @@ async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozense
 def confirmed(own: Measurements, other: Measurements) -> Measurements:
     """Returns one round's results, as far as the ``other`` round confirms them.
 
-    A test passes if it passed in either round, and fails if it failed in both. Any other port test is untested, and
+    A test passes if it passed in either round, and fails if it failed in both. Any other test is untested, and
     leaves no result at all for its two nodes.
     """
     ports = {check: result for check, result in own.port_checks.items() if check in other.port_checks}
@@ -73,6 +73,9 @@ def confirmed(own: Measurements, other: Measurements) -> Measurements:
         ports |= {check: result for check, result in one.port_checks.items() if result == "ok"}
         pings |= {path: results for path, results in one.pings.items() if all(ping.result == "ok" for ping in results)}
     untested = own.untested.union(other.untested, own.port_checks, other.port_checks).difference(ports)
+    # An unconfirmed ping failure matters only between nodes that would otherwise pass.
+    blocked = {frozenset(check[:2]) for check, result in ports.items() if result != "ok"}
+    untested |= {path for path in {*own.pings, *other.pings} - pings.keys() if frozenset(path[:2]) not in blocked}
     # The other results for such a pair would be misread as "all ports are blocked" or "the ports are open".
     unknown = {frozenset(check[:2]) for check in untested}
     ports = {check: result for check, result in ports.items() if frozenset(check[:2]) not in unknown}

@@ -244,6 +244,7 @@ class RelayProvider(LinkProvider):
 
         async with contextlib.aclosing(one_shot.output(run, node, image, input)) as output:
             async for data in output:
+                self._record("connection", [self._started.get(node_id, node.name)])
                 yield data
 
     # -- internals --------------------------------------------------------------------------------------

@@ -214,6 +214,13 @@ async def test_a_port_is_blocked_only_if_it_fails_in_both_rounds(monkeypatch, fi
     assert ("gossip and manager ports" in report.passed) == (result is not None)
 
 
+@pytest.mark.parametrize(("port", "kept"), [("ok", False), ("lost", True)])
+def test_a_ping_that_failed_in_the_only_round_that_sent_it_does_not_pass(port, kept):
+    ports, ping = {("a", "b", "4789 udp"): port}, SimpleNamespace(result="lost")
+    result = measuring.confirmed(Measurements(ports), Measurements(ports, {("a", "b", "overlay"): (ping,)}))
+    assert (result.port_checks, result.pings, bool(result.untested)) == (ports if kept else {}, {}, not kept)
+
+
 async def test_a_blocked_port_is_confirmed_although_the_rounds_word_it_differently(monkeypatch):
     # GIVEN that the first round alone would say "from the other nodes"
     async with world() as w:
