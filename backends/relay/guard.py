@@ -22,7 +22,7 @@ from backends.transport.base import transport_for
 from backends.transport.local import LocalNodeLink
 from backends.transport.tls import TcpNodeLink
 
-#: The first line replaces the module search path, which would start with the working directory.
+#: Runs in isolated mode, with this process's module search path.
 _PROGRAM = "import sys; sys.path[:] = sys.argv[2:]; from backends.relay import guard; guard.main(sys.argv[1])"
 
 
@@ -36,11 +36,12 @@ def guarded(engine: Engine, label: str) -> contextlib.AbstractAsyncContextManage
 async def _here(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
     """Keeps a shell on this machine, which runs ``main`` if its input ends without a line."""
     request = json.dumps([spec.url, spec.tls, label], default=str)
-    command = ("/bin/sh", "-c", 'read -r line || exec "$@"', "dnet-tui relay", sys.executable, "-c", _PROGRAM, request)
+    python = (sys.executable, "-I", "-B", "-c", _PROGRAM, request, *sys.path)
+    command = ("/bin/sh", "-c", 'read -r line || exec "$@"', "dnet-tui relay", *python)
     process, null = None, subprocess.DEVNULL
     with contextlib.suppress(OSError):
         process = await asyncio.create_subprocess_exec(
-            *command, *sys.path, stdin=subprocess.PIPE, stdout=null, stderr=null, start_new_session=True
+            *command, stdin=subprocess.PIPE, stdout=null, stderr=null, start_new_session=True
         )
     try:
         yield

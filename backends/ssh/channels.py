@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from backends.api import StreamUse, TcpPipe
@@ -29,6 +29,8 @@ PACKET = 8 * 1024
 CHANNEL_TIMEOUT = 15.0
 #: Bytes buffered for a channel's reader before the channel is paused.
 _HIGH_WATER = 512 * 1024
+#: Bytes that a channel may send without waiting for other channels' uploads, which is enough for keys and requests.
+_MAX_UNPACED = 4096
 
 
 class ChannelSession:
@@ -78,8 +80,8 @@ class BufferedChannel(ChannelSession):
         self._buffered_bytes = 0
         self._at_eof = self._stopped = self._paused = False
         self._arrived, self._may_write, self._writing = asyncio.Event(), asyncio.Event(), asyncio.Lock()
-        self._position = 0
-        """The position of the last write, for the connection's ``Pacer``."""
+        self._position = self._unpaced = 0
+        """The position that the connection's ``Pacer`` must pass before the next write, and the bytes sent after it."""
 
     async def read(self) -> bytes:
         """Returns all output that has arrived, waiting if there is none; ``b""`` at the end."""
@@ -101,20 +103,34 @@ class BufferedChannel(ChannelSession):
             while self._channel is not None and not self._stopped:
                 if self._paused or self._pacer.holds(self._position, self._may_write):
                     self._may_write.clear()
-                    await self._may_write.wait()
-                    continue
-                piece = data[start : start + self._pacer.piece_size]
-                self._channel.write(piece)
-                self._position, start = self._pacer.add(len(piece)), start + len(piece)
-                if start == len(data):
-                    return
-                await asyncio.sleep(0)  # the request for confirmation must follow its piece
+                    turn: Awaitable[object] = self._may_write.wait()
+                else:
+                    start += self._send(self._channel, data[start : start + self._pacer.piece_size])
+                    if start == len(data):
+                        return
+                    turn = asyncio.sleep(0)  # the request for confirmation must follow its piece
+                try:
+                    await turn
+                except asyncio.CancelledError:
+                    if start:  # half a message would corrupt the next one
+                        with contextlib.suppress(OSError):
+                            self._send(self._channel, data[start:])
+                    raise
         raise BrokenPipeError("the channel is closed")
 
     async def write_eof(self) -> None:
-        if self._channel is not None:
-            with contextlib.suppress(OSError):
-                self._channel.write_eof()
+        async with self._writing:
+            if self._channel is not None:
+                with contextlib.suppress(OSError):
+                    self._channel.write_eof()
+
+    def _send(self, channel: SSHClientChannel[bytes], piece: bytes) -> int:
+        channel.write(piece)
+        position = self._pacer.add(len(piece))
+        self._unpaced += len(piece)
+        if self._unpaced >= _MAX_UNPACED:
+            self._position, self._unpaced = position, 0
+        return len(piece)
 
     def _end_reading(self) -> None:
         self._at_eof = True
@@ -135,6 +151,7 @@ class BufferedChannel(ChannelSession):
     def data_received(self, data: bytes, datatype: int | None) -> None:
         self._pieces.append(data)
         self._buffered_bytes += len(data)
+        Pacer.received += len(data)
         self._arrived.set()
         if self._buffered_bytes >= _HIGH_WATER and self._channel is not None:
             self._channel.pause_reading()
@@ -154,12 +171,12 @@ class BufferedChannel(ChannelSession):
 class TcpChannel(BufferedChannel, TcpPipe):
     """A TCP connection that the server makes for us."""
 
-    _error: Exception | None = None
+    _is_cut_off = False
 
     async def read(self) -> bytes:
-        """Raises ``OSError`` if the SSH connection was lost, which must not look like the end of the data."""
-        if not (data := await super().read()) and self._error is not None:
-            raise ConnectionResetError(str(self._error))
+        """Raises ``OSError`` if the channel ended without EOF, which must not look like the end of the data."""
+        if not (data := await super().read()) and self._is_cut_off:
+            raise ConnectionResetError("the SSH channel was lost")
         return data
 
     def close(self) -> None:
@@ -172,7 +189,7 @@ class TcpChannel(BufferedChannel, TcpPipe):
         return True
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._error = exc
+        self._is_cut_off = not self._at_eof
         super().connection_lost(exc)
 
 

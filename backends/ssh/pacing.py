@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection
@@ -19,19 +19,25 @@ if TYPE_CHECKING:
 _MAX_DELAY = 0.5
 #: The smallest, first and largest number of unconfirmed bytes.
 _MIN_WINDOW, _FIRST_WINDOW, _MAX_WINDOW = 16 << 10, 64 << 10, 8 << 20
+#: A confirmation also waits behind downloads. An upload may then send one byte for every 8 received, up to this many.
+_MAX_SHARE = 512 << 10
 
 
-def next_window(window: int, unconfirmed: int, seconds: float, round_trip: float) -> int:
-    """Returns the window after ``unconfirmed`` bytes were confirmed in ``seconds``.
+def next_window(window: int, unconfirmed: int, seconds: float, round_trip: float, received: int = 0) -> int:
+    """Returns the window after ``unconfirmed`` bytes were confirmed in ``seconds``, and ``received`` arrived.
 
     It at most doubles, and only if it was used: a traffic shaper lets a short burst pass at full speed.
     """
     fitting = unconfirmed * (round_trip + _MAX_DELAY) / max(seconds, 1e-6)
-    return int(max(_MIN_WINDOW, min(fitting, max(window, 2 * unconfirmed), _MAX_WINDOW)))
+    share = min(received // 8, _MAX_SHARE)
+    return int(max(_MIN_WINDOW, share, min(fitting, max(window, 2 * unconfirmed), _MAX_WINDOW)))
 
 
 class Pacer:
     """Counts the bytes that the channels of one connection have sent, and that the server has confirmed."""
+
+    received: ClassVar[int] = 0
+    """Bytes that have arrived on all connections, which often share a tunnel or a slow network."""
 
     def __init__(self, connection: SSHClientConnection) -> None:
         self._connection = connection
@@ -42,8 +48,9 @@ class Pacer:
 
     @classmethod
     def of(cls, connection: SSHClientConnection) -> Pacer:
-        pacer: Pacer = connection.get_extra_info("pacer") or cls(connection)
-        connection.set_extra_info(pacer=pacer)
+        pacer: Pacer | None = connection.get_extra_info("pacer")
+        if pacer is None or pacer._connection is not connection:  # the lookup falls back to a jump host's
+            connection.set_extra_info(pacer=(pacer := cls(connection)))
         return pacer
 
     @property
@@ -71,11 +78,12 @@ class Pacer:
             task.add_done_callback(self._requests.discard)
 
     async def _confirm(self) -> None:
-        position, unconfirmed, began = self._sent, self._sent - self._confirmed, time.monotonic()
+        position, unconfirmed = self._sent, self._sent - self._confirmed
+        began, received = time.monotonic(), self.received
         await self._connection._make_global_request(b"keepalive@openssh.com")  # also returns if the connection ends
         seconds = time.monotonic() - began
         self._confirmed, self._round_trip = position, min(self._round_trip, seconds)
-        self._window = next_window(self._window, unconfirmed, seconds, self._round_trip)
+        self._window = next_window(self._window, unconfirmed, seconds, self._round_trip, self.received - received)
         self._request_if_due()
         while self._waiting:
             self._waiting.pop(0).set()

@@ -11,7 +11,7 @@ import pytest
 
 from backends.pipes import PlainPipe
 from backends.ssh.channels import open_tcp
-from backends.ssh.pacing import next_window
+from backends.ssh.pacing import Pacer, next_window
 from backends.ssh.pool import SshLink, SshPool
 from tests.unit.ssh.ssh_double import ssh_host, until
 
@@ -73,19 +73,43 @@ async def test_a_key_does_not_wait_behind_a_whole_upload(tmp_path: Path) -> None
         file, shell = await open_tcp(link, "127.0.0.1", port), await open_tcp(link, "127.0.0.1", port)
         # WHEN nothing reaches the server THEN the upload stops early, and another channel can still send
         uplink.is_open = False
-        upload = asyncio.gather(file.write(UPLOAD), file.write(b"end"))
+        upload = asyncio.gather(file.write(UPLOAD), file.write(b"end"), file.write_eof())
         await until(lambda: len(uplink.queue) > 64 << 10)
         await asyncio.sleep(0.1)
-        await shell.write(b"key")
+        for key in (b"k", b"e", b"y"):
+            await shell.write(key)
         await shell.write_eof()
         assert len(uplink.queue) < 100 << 10
         assert not upload.done()
         # WHEN the data flows again THEN the key arrives first, and the writes arrive whole and in order
         await uplink.release()
         await upload
-        await file.write_eof()
         await until(lambda: len(received) == 2)
         assert received == [b"key", UPLOAD + b"end"]
+
+
+async def test_a_cancelled_write_is_sent_whole_or_not_at_all(tmp_path: Path) -> None:
+    async with connected(tmp_path) as (link, uplink, port, received):
+        file = await open_tcp(link, "127.0.0.1", port)
+        uplink.is_open = False
+        writes = asyncio.gather(file.write(UPLOAD), file.write(b"never"))
+        await until(lambda: len(uplink.queue) > 64 << 10)
+        writes.cancel()
+        await asyncio.gather(writes, return_exceptions=True)
+        await uplink.release()
+        await file.write(b"next")
+        await file.write_eof()
+        await until(lambda: bool(received))
+        assert received == [UPLOAD + b"next"]
+
+
+async def test_a_jump_host_does_not_confirm_for_the_host_behind_it(tmp_path: Path) -> None:
+    async with connected(tmp_path) as (link, _, _, _), ssh_host() as behind:
+        jump = await link.connect()
+        pacer = Pacer.of(jump)
+        async with jump.connect_ssh("127.0.0.1", behind.port, known_hosts=None, config=None, client_keys=None) as far:
+            assert Pacer.of(far) is Pacer.of(far) is not pacer
+        assert Pacer.of(jump) is pacer
 
 
 @pytest.mark.parametrize("end", ["channel", "connection"])
@@ -110,6 +134,11 @@ def test_the_window_fills_the_link_and_half_a_second_of_queue(rate: int, round_t
     for _ in range(20):
         window = next_window(window, window, max(round_trip, window / rate), round_trip)
     assert window / rate - round_trip == pytest.approx(0.5, abs=0.01)
+
+
+def test_an_upload_gets_its_share_beside_a_download() -> None:
+    assert next_window(64 << 10, 64 << 10, 8.0, 0.05) == 16 << 10
+    assert next_window(64 << 10, 64 << 10, 8.0, 0.05, received=4 << 20) == 512 << 10
 
 
 def test_the_window_grows_only_by_use() -> None:
