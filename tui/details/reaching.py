@@ -113,7 +113,8 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
         ("bypasses their SSH rules and login records", "warn bold"),
         ". It ends with dnet-tui, ",
         "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
-        " Network tests may then run root helper containers on any node." if choices.helpers else "",
+        " Metrics and network tests may run root helper containers ",
+        "on any node." if choices.helpers else "on those nodes.",
         indent=3,
     )
     later = f" Later nodes may pull {choices.relay_image}." if choices.relay_image not in ("", *pulls) else ""
