@@ -34,7 +34,7 @@ from backends.state.feed.clock import Clock, SystemClock
 from backends.state.feed.failover import switched
 from backends.state.feed.feed import Feed
 from backends.state.fold.inputs import ClockChanged, NodeLeft
-from backends.state.relations import relations
+from backends.state.relations import node_of, relations
 from backends.state.store import Store
 
 if TYPE_CHECKING:
@@ -365,8 +365,8 @@ class EngineCluster:
         """
         s = self.snapshot
         node_id = ""
-        if key.kind is Kind.CONTAINER and key.id in s.containers:
-            node_id = s.containers[key.id].node_id
+        if key.kind is Kind.CONTAINER:
+            node_id = node_of(s, key)
         elif key.kind is Kind.NETWORK and key.id in s.networks:
             node_id = s.networks[key.id].node_id
         elif key.kind in _PER_NODE:

@@ -21,6 +21,7 @@ from backends.machines import Machines
 from backends.model import Changes, EngineInfo, Key, Kind, LinkState, Node
 from backends.relay.provider import RelayProvider
 from backends.state.feed.failover import Failover
+from backends.state.relations import node_of
 
 if TYPE_CHECKING:
     from backends.access.questions import Question, Questions
@@ -174,7 +175,7 @@ class SwarmCluster(EngineCluster):
             self.reconnect(node_id)
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        await self._ensure_connected(self._node_of(key))
+        await self._ensure_connected(node_of(self.snapshot, key))
         return await super().exec(key, request)
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
@@ -311,14 +312,6 @@ class SwarmCluster(EngineCluster):
         if node_id not in self.snapshot.nodes:
             raise Unreachable("This node is no longer in the swarm.")
         return self.snapshot.nodes[node_id]
-
-    def _node_of(self, key: Key) -> str:
-        snapshot = self.snapshot
-        if key.kind is Kind.CONTAINER and key.id in snapshot.containers:
-            return snapshot.containers[key.id].node_id
-        if key.kind is Kind.TASK and key.id in snapshot.tasks:
-            return snapshot.tasks[key.id].node_id
-        return ""
 
     async def _ensure_connected(self, node_id: str) -> None:
         """Opens a connection to a node's engine if there is none, and waits until it responds or fails."""

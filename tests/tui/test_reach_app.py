@@ -145,6 +145,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
             "worker-3: SSH is still being tried",
             "with root rights on worker-1 and worker-2, also on nodes that join or become available later",
             "bypasses their SSH rules and login records",
+            "Metrics and network tests may run root helper containers on any node.",
             "Pulls nothing.",
             "Log in with ssh -A.",
             "dnet-tui -H ssh://",
@@ -415,6 +416,17 @@ async def test_a_change_finds_its_container_on_a_node_that_is_reached_later() ->
         await until(pilot, app, CONSENT)
         await pilot.press("y")
         await until(pilot, app, "-H ssh://worker-3 kill")
+
+
+async def test_a_forward_says_that_its_node_is_disconnected() -> None:
+    fake = Swarm(view="nodes")
+    fake.up("n1")
+    async with fake.running() as pilot:
+        fake.app.workspace.forwards.open[1] = Forward(1, "web.9", "n1", 80, "127.0.0.1", 8080)
+        await pilot.press(":", *"forwards", "enter")
+        await fake.shows(pilot, "━━ Forwards", "idle")
+        fake.set("n1", LinkState.DENIED, obstacle=NO_KEY)
+        assert "idle" not in await fake.shows(pilot, "disconnected")
 
 
 async def test_ending_the_link_warns_about_the_forwards_and_copies_that_use_it() -> None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 import msgspec
 
 from backends.model import RUNNING, Container, Ipam, Key, Kind, Network, Volume
+from backends.state.relations import node_of
 from tui.actions.changing import lines_of, removal
 from tui.actions.exec_targets import exec_targets
 from tui.actions.handlers import ChangeHandler, row_change, selected
@@ -15,7 +16,7 @@ from tui.actions.opening import GoTo
 from tui.actions.shell import connects_on_demand, container_for
 from tui.actions.spec import ActionContext, ActionSpec, ChangeLines, LineBuilder
 from tui.actions.views import LIST_IDS
-from tui.details.objects import MaybeElsewhere, find, get, node_of, unreached_nodes
+from tui.details.objects import MaybeElsewhere, find, get, unreached_nodes
 from tui.locations import Location
 
 _CONTAINER = frozenset({Kind.CONTAINER})

@@ -331,6 +331,8 @@ class Workspace:
             interest = replace(
                 interest, kinds=interest.kinds | self.searched, services=interest.services | self.located
             )
+        if self._forwards is not None and self._forwards.open:  # a forward follows its container's replacement
+            interest = replace(interest, kinds=interest.kinds | {Kind.CONTAINER})
         if self._alarms:
             interest = self._alarms.with_needs(interest)
         self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Container, Kind, Snapshot, Task
-from backends.state.relations import relations
-from tui.details.objects import get, matches, node_of
+from backends.state.relations import node_of, relations
+from tui.details.objects import get, matches
 
 #: Length of the IDs that docker prints. A shorter prefix may match something else on another node, or be a name there.
 _SHORT_ID = 12

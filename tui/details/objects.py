@@ -189,13 +189,6 @@ def unreached_nodes(snapshot: Snapshot) -> list[str]:
     return [node.id for node in nodes if node is not None and node.state != "down" and node.id != snapshot.node_id]
 
 
-def node_of(snapshot: Snapshot, key: Key) -> str:
-    """Returns the ID of the node of a task or container, even one that is not listed yet; empty if it is unknown."""
-    found = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
-    found = found or next((task for task in snapshot.tasks.values() if task.container_id == key.id), None)
-    return found.node_id if found is not None else ""
-
-
 def short_name(snapshot: Snapshot, key: Key) -> str:
     """Returns a container's short name, such as ``web.1``."""
     container = snapshot.containers.get(key.id)

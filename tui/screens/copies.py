@@ -15,8 +15,8 @@ from backends.files.tree import CopyProgress
 from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Key
+from backends.state.relations import node_of
 from backends.state.wording import listing
-from tui.details.objects import node_of
 from tui.screens.overwrite import confirm_on
 from tui.text.ago import size
 from tui.text.fit import cut_line

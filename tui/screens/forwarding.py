@@ -6,7 +6,7 @@ from typing import Protocol
 
 from backends.forwards import Forwards, PortsSwapped
 from backends.model import Key, Kind
-from tui.details.objects import node_of
+from backends.state.relations import node_of
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
 
@@ -36,5 +36,6 @@ async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, loca
         if await YesNo.ask(ui, "Swap the ports?", messages, "swap"):
             await forward(ui, kind, id, name, local, port, all_users)
         return
+    ui.watch_soon()
     shared = f", open to {opened.access}" if opened.users is None else ""
     ui.show_message(f"local {opened.listen_address} → port {port} of {name}{shared}")

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from backends.api import Interest
 from backends.cluster import EngineCluster
 from backends.errors import WrongEngine
-from backends.model import Container, EventSource, Key, Kind, LinkState, Node, SwarmMembership
+from backends.model import Container, EventSource, Key, Kind, LinkState, Node, SwarmMembership, Task
 from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, container, populate
 
 WORKER, OTHER = "node-2", "node-3"
@@ -62,6 +62,18 @@ async def test_expected_engine_supplies_the_nodes_rows() -> None:
     async with engine_pair() as pair:
         assert pair.link() == (LinkState.LIVE, "")
         assert pair.on(WORKER) == {"w0"}
+
+
+async def test_a_tasks_container_is_inspected_on_its_node_before_it_is_listed(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def inspect(key: Key) -> dict[str, str]:
+        return {"Node": WORKER}
+
+    async with engine_pair() as pair:
+        monkeypatch.setattr(pair.worker, "inspect", inspect)
+        pair.cluster.engine.put(Task(id="t", node_id=WORKER, container_id="new"))
+        pair.cluster.watch(Interest(kinds=frozenset({Kind.TASK})))
+        await pair.clock.advance(30.0)
+        assert await pair.cluster.inspect(Key(Kind.CONTAINER, "new")) == {"Node": WORKER}
 
 
 @pytest.mark.parametrize(

@@ -8,10 +8,11 @@ from dataclasses import replace
 from backends.api import Interest
 from backends.model import ContainerDetail, Key, Kind, LinkState
 from backends.state.load import history_key
+from backends.state.relations import node_of
 from backends.wire.decode import config_content, container_detail
 from tui.details.describe import describe
 from tui.details.machines.access import is_blocked, missing_line
-from tui.details.objects import name_of, node_of
+from tui.details.objects import name_of
 from tui.details.storage import content_rows
 from tui.frame.states import connecting
 from tui.locations import Location

@@ -19,8 +19,9 @@ from backends.files.journaling import copy_line, journaled
 from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Container, Key, Kind
+from backends.state.relations import node_of
 from tui.actions.copy_line import CopyLine
-from tui.details.objects import node_of, short_name
+from tui.details.objects import short_name
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.change.protocol import ChangeUi

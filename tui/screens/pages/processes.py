@@ -12,9 +12,9 @@ from backends.change.spec import as_object
 from backends.errors import BackendError
 from backends.model import Container, Key, Kind
 from backends.redaction import redacted_text
+from backends.state.relations import node_of
 from backends.state.wording import plural
 from tui.details.load import load_block, percent
-from tui.details.objects import node_of
 from tui.details.sheet import Sheet
 from tui.locations import Location
 from tui.render import RenderContext

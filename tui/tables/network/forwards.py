@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from backends import quoting
-from backends.model import Key, Kind
+from backends.model import Key, Kind, LinkState
 from tui.details.sheet import Sheet, one_row, spaced
 from tui.render import Detail, RenderContext
 from tui.tables.cells import name_column, node_column, text_column
@@ -20,7 +20,9 @@ if TYPE_CHECKING:
     from backends.forwards import Forward
 
 
-def _state(forward: Forward) -> Line:
+def _state(forward: Forward, ctx: RenderContext) -> Line:
+    if (link := ctx.snapshot.links.get(forward.node_id)) is not None and link.state is not LinkState.LIVE:
+        return line(bullet("look"), ("disconnected", "warn"))
     if forward.problem and forward.last_refused:
         return line(bullet("look"), (f"{forward.refused} refused", "warn"))
     if forward.problem:
@@ -33,7 +35,7 @@ def _state(forward: Forward) -> Line:
 def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
     traffic = f"{size(forward.sent)} sent, {size(forward.received)} received, {plural(forward.total, 'connection')}"
     sheet = Sheet(ctx, cells)
-    sheet.fact("state", _state(forward))
+    sheet.fact("state", _state(forward, ctx))
     sheet.fact("local", (forward.listen_address, "strong bold"))
     sheet.fact("target", f"port {forward.port} of {forward.name}")
     sheet.fact("open to", forward.access, (f"; {forward.refused} refused" if forward.refused else "", "warn"))
@@ -45,8 +47,8 @@ def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
     args = ["dnet-tui", "forward", forward.name, "--port", str(forward.port), "--local", str(forward.local)]
     command = quoting.join([*args, *(["--all-users"] if forward.users is None else [])])
     compact = (
-        one_row("state", spaced(_state(forward), (forward.problem, "err")), cells=cells),
-        one_row("route", f"{forward.route}; open to {forward.access}", cells=cells),
+        one_row("state", spaced(_state(forward, ctx), (forward.problem, "err")), cells=cells),
+        one_row("route", f"{forward.route or 'unknown'}; open to {forward.access}", cells=cells),
         one_row("traffic", traffic, cells=cells),
     )
     return sheet.detail(f"{forward.name} port {forward.port}", compact, command)
@@ -64,13 +66,13 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
         rows=lambda _, __: forwards(),
         key=lambda f: Key(Kind.ENGINE, f"forward/{f.id}"),
         subject=lambda _: None,
-        affected=lambda _, __, ___: (),
+        affected=lambda _, __, changes: None if changes.links else (),
         columns=(
             text_column("here", "LOCAL", 22, lambda f, ctx: f.listen_address, keep=True, sort_key="L"),
             name_column("name", "CONTAINER", 20, lambda f, ctx: f.name),
             Column("port", "PORT", 5, lambda f, ctx: str(f.port), lambda f, ctx: f.port, align="r", keep=True),
             node_column(12, lambda f: f.node_id, drop_order=3),
-            Column("state", "STATE", 15, lambda f, ctx: _state(f), lambda f, ctx: -f.active, keep=True, sort_key="S"),
+            Column("state", "STATE", 15, _state, lambda f, ctx: -f.active, keep=True, sort_key="S"),
             _bytes_column("sent", lambda f: f.sent),
             _bytes_column("received", lambda f: f.received),
             text_column("way", "ROUTE", 0, lambda f, ctx: f.route, "muted", drop_order=1),
