@@ -12,6 +12,8 @@ import contextlib
 import itertools
 import os
 import shlex
+import socket
+import struct
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from errno import EADDRNOTAVAIL
@@ -438,9 +440,13 @@ class Forwards:
             )
         except BackendError as error:
             problem = f"{error} {error.hint}".strip()
+        except ConnectionAbortedError:
+            problem = f"The connection to {self._cluster.snapshot.node_name(dialer.container.node_id)} was lost."
         except OSError:
             pass  # either side aborted the connection
         finally:
+            if problem and pipe is not None:
+                _reset(writer)
             self._add_counts(id, active=-1)
             if id in self.open:
                 self._update(replace(self.open[id], problem=problem, last_refused=False, route=dialer.description))
@@ -448,6 +454,13 @@ class Forwards:
             writer.close()
             if pipe is not None:
                 pipe.close()
+
+
+def _reset(writer: asyncio.StreamWriter) -> None:
+    """Ends a connection with a TCP reset, so that the client does not take what it has received for all of the data."""
+    with contextlib.suppress(OSError):
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    writer.transport.abort()
 
 
 async def _listen(

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import socket
 from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from msgspec.structs import replace as changed
 
 from backends.errors import Unreachable
-from backends.forwards import Forwards, listeners, successor
+from backends.forwards import Dialer, Forwards, listeners, successor
 from backends.model import Container, Kind, Snapshot
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
@@ -79,6 +82,21 @@ async def test_port_is_forwarded_and_traffic_counted() -> None:
         forwards.end(forward.id)
         with pytest.raises(ConnectionRefusedError):
             await asyncio.open_connection("127.0.0.1", forward.local)
+
+
+async def test_a_lost_link_resets_the_client_and_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def dial(_: Dialer) -> AsyncMock:
+        return AsyncMock(read=AsyncMock(side_effect=[b"half", ConnectionAbortedError()]), close=Mock())
+
+    async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER) as cluster:
+        container = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
+        forwards = Forwards(cluster)
+        forward = await forwards.add(container.key, "toolbox", 80)
+        monkeypatch.setattr(Dialer, "dial", dial)
+        with contextlib.closing(forwards), socket.create_connection(("127.0.0.1", forward.local)) as client:
+            await until(lambda: "was lost" in forwards.open[forward.id].problem, "the report")
+            with pytest.raises(ConnectionResetError), client.makefile("rb") as stream:
+                await asyncio.to_thread(stream.read)
 
 
 async def test_image_without_relay_program_reports_reason() -> None:
