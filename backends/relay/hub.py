@@ -20,7 +20,7 @@ from backends.probe import helper
 from backends.relay import specs, tunnel
 from backends.relay.guard import guarded
 from backends.relay.planning import RelayFailed, RouteFailed
-from backends.ssh.channels import BufferedChannel
+from backends.ssh.channels import BufferedChannel, channel_options
 
 #: Limits for callers that have proved nothing yet: seconds to send a name, its length, and callers at once.
 _NAME_TIMEOUT, _MAX_NAME, _MAX_NAMELESS = 5.0, 128, 256
@@ -128,7 +128,8 @@ class Hub:
         """Opens a free TCP port on ``address``, and yields it. Accepted connections stay. Raises ``RouteFailed``."""
         accept: Any = self._accept
         try:
-            listener = await self.connection.create_server(accept, address, 0, **tunnel.CHANNEL)
+            options = channel_options(self.connection, tunnel.PACKET)
+            listener = await self.connection.create_server(accept, address, 0, **options)
         except (asyncssh.Error, asyncssh.ChannelListenError) as error:
             raise RouteFailed(f"the manager cannot listen on {address}") from error
         with contextlib.closing(listener):

@@ -32,8 +32,8 @@ from backends.model import EngineInfo, Key, Kind, Node
 from backends.probe import helper
 from backends.relay import specs
 from backends.relay.hub import Hub
-from backends.relay.tunnel import CHANNEL
-from backends.ssh.channels import CHANNEL_TIMEOUT, TcpChannel
+from backends.relay.tunnel import PACKET
+from backends.ssh.channels import CHANNEL_TIMEOUT, TcpChannel, channel_options
 from backends.ssh.sessions import Sessions
 from backends.ssh.shell import Collector
 from backends.ssh.streams import ChannelStream
@@ -81,7 +81,8 @@ class RelayNodeLink(NodeLink):
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
         stream: Any = ChannelStream(self._sessions)
         try:
-            opening = self._connection.create_unix_connection(lambda: stream, specs.SOCKET, **CHANNEL)
+            options = channel_options(self._connection, PACKET)
+            opening = self._connection.create_unix_connection(lambda: stream, specs.SOCKET, **options)
             await _open_channel(opening, lambda _: stream.close())
         except asyncssh.Error as error:
             raise ConnectionError(str(error)) from error
@@ -121,7 +122,7 @@ class RelayNodeLink(NodeLink):
         pipe = TcpChannel()
         handler: Any = pipe
         try:
-            opening = connection.create_connection(lambda: handler, host, port, **CHANNEL)
+            opening = connection.create_connection(lambda: handler, host, port, **channel_options(connection, PACKET))
             await _open_channel(opening, lambda _: pipe.close())
         except TimeoutError as error:
             raise TimedOut(f"{self._node.name} could not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error

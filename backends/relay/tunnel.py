@@ -12,8 +12,8 @@ from asyncssh import SSHClientConnection, SSHKey
 
 from backends.errors import BackendError
 
-#: Options for channels. Each packet is decrypted twice in Python, so packets are larger than on a plain SSH link.
-CHANNEL: dict[str, Any] = {"encoding": None, "window": 2 << 20, "max_pktsize": 128 << 10}
+#: Maximum packet size of channels. Each packet is decrypted twice in Python, so it is larger than on a plain SSH link.
+PACKET = 128 << 10
 _LOGIN_TIMEOUT = 20.0
 
 

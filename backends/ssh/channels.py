@@ -19,10 +19,8 @@ from backends.ssh.pool import SshLink
 from backends.ssh.sessions import RELEASE_DELAY, SessionSlot
 
 if TYPE_CHECKING:
-    from asyncssh import SSHClientChannel, SSHUNIXChannel
+    from asyncssh import SSHClientChannel, SSHClientConnection, SSHUNIXChannel
 
-#: Receive window of a channel in bytes: 4 MiB allows 130 MB/s at a 30 ms round trip.
-WINDOW = 4 * 1024 * 1024
 #: Maximum packet size in bytes. A packet cannot be read until it is complete, which takes a second at 64 kbit/s.
 PACKET = 8 * 1024
 #: Timeout in seconds for opening a channel, including the wait for a session slot.
@@ -126,7 +124,7 @@ class BufferedChannel(ChannelSession):
 
     def _send(self, channel: SSHClientChannel[bytes], piece: bytes) -> int:
         channel.write(piece)
-        position = self._pacer.add(len(piece))
+        position = self._pacer.on_sent(len(piece))
         self._unpaced += len(piece)
         if self._unpaced >= _MAX_UNPACED:
             self._position, self._unpaced = position, 0
@@ -151,10 +149,12 @@ class BufferedChannel(ChannelSession):
     def data_received(self, data: bytes, datatype: int | None) -> None:
         self._pieces.append(data)
         self._buffered_bytes += len(data)
-        Pacer.received += len(data)
         self._arrived.set()
-        if self._buffered_bytes >= _HIGH_WATER and self._channel is not None:
-            self._channel.pause_reading()
+        if self._channel is not None:
+            self._pacer.on_received(len(data))
+            self._channel._init_recv_window = self._pacer.receive_window
+            if self._buffered_bytes >= _HIGH_WATER:
+                self._channel.pause_reading()
 
     def pause_writing(self) -> None:
         self._paused = True
@@ -174,9 +174,9 @@ class TcpChannel(BufferedChannel, TcpPipe):
     _is_cut_off = False
 
     async def read(self) -> bytes:
-        """Raises ``OSError`` if the channel ended without EOF, which must not look like the end of the data."""
+        """Raises ``ConnectionAbortedError`` if the channel ended without EOF."""
         if not (data := await super().read()) and self._is_cut_off:
-            raise ConnectionResetError("the SSH channel was lost")
+            raise ConnectionAbortedError("the SSH channel was lost")
         return data
 
     def close(self) -> None:
@@ -193,6 +193,11 @@ class TcpChannel(BufferedChannel, TcpPipe):
         super().connection_lost(exc)
 
 
+def channel_options(connection: SSHClientConnection, packet: int = PACKET) -> dict[str, Any]:
+    """Returns asyncssh's options for a new channel on ``connection``."""
+    return {"encoding": None, "window": Pacer.of(connection).receive_window, "max_pktsize": packet}
+
+
 async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNIXChannel[bytes]:
     """Opens an SSH channel to the remote unix socket ``path``, and passes the received data to ``session``.
 
@@ -205,7 +210,7 @@ async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNI
         with _translate_errors(link):
             async with asyncio.timeout(CHANNEL_TIMEOUT):
                 channel, _ = await connection.create_unix_connection(
-                    lambda: handler, path, encoding=None, window=WINDOW, max_pktsize=PACKET
+                    lambda: handler, path, **channel_options(connection)
                 )
     except TimeoutError as error:
         raise TimedOut(f"{link.target.host} did not open {path} within {CHANNEL_TIMEOUT:g} s.") from error
@@ -221,9 +226,7 @@ async def open_tcp(link: SshLink, host: str, port: int) -> TcpPipe:
     try:
         with _translate_errors(link):
             async with asyncio.timeout(CHANNEL_TIMEOUT):
-                await connection.create_connection(
-                    lambda: handler, host, port, encoding=None, window=WINDOW, max_pktsize=PACKET
-                )
+                await connection.create_connection(lambda: handler, host, port, **channel_options(connection))
     except TimeoutError as error:
         raise TimedOut(f"{link.target.host} could not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error
     except asyncssh.ChannelOpenError as error:
@@ -256,7 +259,7 @@ async def open_session(
                 try:
                     with _translate_errors(link):
                         channel, _ = await connection.create_session(
-                            lambda: handler, command, encoding=None, window=WINDOW, max_pktsize=PACKET, **options
+                            lambda: handler, command, **channel_options(connection), **options
                         )
                     return channel
                 except asyncssh.ChannelOpenError:

@@ -1,4 +1,4 @@
-"""An upload keeps the queue of its SSH connection short, so that other channels and keepalives get through."""
+"""A transfer keeps the queue of its SSH connection short, so that other channels and keepalives get through."""
 
 from __future__ import annotations
 
@@ -123,8 +123,32 @@ async def test_a_waiting_upload_ends_with_its_channel(tmp_path: Path, end: str) 
         with pytest.raises(BrokenPipeError):
             await upload
         if end == "connection":
-            with pytest.raises(ConnectionResetError):
+            with pytest.raises(ConnectionAbortedError):
                 await file.read()
+
+
+async def test_a_download_waits_for_the_client(tmp_path: Path) -> None:
+    start = asyncio.Event()
+
+    async def send(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await start.wait()
+        writer.write(UPLOAD)
+        writer.close()
+
+    async with connected(tmp_path) as (link, uplink, _, _):
+        with contextlib.closing(await asyncio.start_server(send, "127.0.0.1", 0)) as source:
+            file = await open_tcp(link, "127.0.0.1", source.sockets[0].getsockname()[1])
+            # WHEN the server does not hear from the client THEN it queues no more than the first window
+            uplink.is_open = False
+            start.set()
+            await until(lambda: bool(uplink.queue))
+            await asyncio.sleep(0.1)
+            data = await file.read()
+            assert len(data) <= 64 << 10
+            await uplink.release()
+            while more := await file.read():
+                data += more
+            assert data == UPLOAD
 
 
 @pytest.mark.parametrize("round_trip", [0.001, 0.2, 1.5])
@@ -132,15 +156,21 @@ async def test_a_waiting_upload_ends_with_its_channel(tmp_path: Path, end: str) 
 def test_the_window_fills_the_link_and_half_a_second_of_queue(rate: int, round_trip: float) -> None:
     window = 64 << 10
     for _ in range(20):
-        window = next_window(window, window, max(round_trip, window / rate), round_trip)
+        window = next_window(window, window, (round_trip + 0.5) / max(round_trip, window / rate))
     assert window / rate - round_trip == pytest.approx(0.5, abs=0.01)
 
 
-def test_an_upload_gets_its_share_beside_a_download() -> None:
-    assert next_window(64 << 10, 64 << 10, 8.0, 0.05) == 16 << 10
-    assert next_window(64 << 10, 64 << 10, 8.0, 0.05, received=4 << 20) == 512 << 10
-
-
-def test_the_window_grows_only_by_use() -> None:
-    assert next_window(100_000, 25_000, 0.001, 0.001) == 100_000
-    assert next_window(100_000, 100_000, 0.001, 0.001) == 200_000
+@pytest.mark.parametrize(
+    ("used", "headroom", "opposite", "window"),
+    [
+        (100_000, 500.0, 0, 200_000),
+        (25_000, 500.0, 0, 100_000),
+        (0, 0.1, 0, 100_000),
+        (600_000, 0.5, 0, 50_000),
+        (100_000, 0.01, 0, 16_384),
+        (100_000, 0.01, 200_000, 50_000),
+    ],
+    ids=["doubles", "little use", "idle", "several channels", "minimum", "opposite direction"],
+)
+def test_the_next_window(used: int, headroom: float, opposite: int, window: int) -> None:
+    assert next_window(100_000, used, headroom, opposite) == window
