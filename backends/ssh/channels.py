@@ -153,7 +153,8 @@ class BufferedChannel(ChannelSession):
         if self._channel is not None:
             self._pacer.on_received(len(data))
             self._channel._init_recv_window = self._pacer.receive_window
-            if self._buffered_bytes >= _HIGH_WATER:
+            # Resuming refills the whole window, so what asyncssh has kept must be taken over first.
+            if self._buffered_bytes >= _HIGH_WATER and not self._channel._recv_buf:
                 self._channel.pause_reading()
 
     def pause_writing(self) -> None:
@@ -174,7 +175,7 @@ class TcpChannel(BufferedChannel, TcpPipe):
     _is_cut_off = False
 
     async def read(self) -> bytes:
-        """Raises ``ConnectionAbortedError`` if the channel ended without EOF."""
+        """Raises ``ConnectionAbortedError`` if the SSH connection ended before the data did."""
         if not (data := await super().read()) and self._is_cut_off:
             raise ConnectionAbortedError("the SSH channel was lost")
         return data
@@ -189,7 +190,9 @@ class TcpChannel(BufferedChannel, TcpPipe):
         return True
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._is_cut_off = not self._at_eof
+        # asyncssh reports no EOF if the server closes the channel while reading is paused.
+        is_complete = self._at_eof or (self._channel is not None and self._channel._recv_state == "closed")
+        self._is_cut_off = not is_complete
         super().connection_lost(exc)
 
 

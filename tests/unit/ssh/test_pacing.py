@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from backends.pipes import PlainPipe
+from backends.ssh import pacing
 from backends.ssh.channels import open_tcp
 from backends.ssh.pacing import Pacer, next_window
 from backends.ssh.pool import SshLink, SshPool
@@ -149,6 +150,28 @@ async def test_a_download_waits_for_the_client(tmp_path: Path) -> None:
             while more := await file.read():
                 data += more
             assert data == UPLOAD
+
+
+async def test_a_slow_reader_gets_all_data_and_limits_the_buffer(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(pacing, "_FIRST_WINDOW", 4 << 20)
+    size = 24 << 20
+
+    async def send(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(bytes(size))
+        writer.close()
+
+    async with connected(tmp_path) as (link, _, _, _):
+        with contextlib.closing(await asyncio.start_server(send, "127.0.0.1", 0)) as source:
+            file = await open_tcp(link, "127.0.0.1", source.sockets[0].getsockname()[1])
+            pacer, read = Pacer.of(await link.connect()), 0
+            await file.write_eof()  # so the server closes the channel while data is waiting
+            while data := await file.read():
+                read += len(data)
+                assert pacer._received - read + sum(len(one) for one, _ in file._channel._recv_buf) < 10 << 20
+                await asyncio.sleep(0.1)
+            assert read == size
 
 
 @pytest.mark.parametrize("round_trip", [0.001, 0.2, 1.5])
