@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-pytest_plugins = ["tests.lab.fixtures"]
+pytest_plugins = ["tests.lab.fixtures", "tests.timeouts"]
 
 #: Lab tests that run first, so that no worker is left alone with one of them at the end.
 _SLOWEST = {
