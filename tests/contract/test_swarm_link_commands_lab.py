@@ -76,6 +76,12 @@ def test_exec_and_cp(shop: Lab) -> None:
     assert hashlib.sha256(data).hexdigest() in web.docker("exec", *web.containers_of("web"), "sha256sum", "/tmp/copy")
 
 
+def test_exec_echoes_more_than_all_buffers_hold(shop: Lab) -> None:
+    data = bytes(range(256)) * (1 << 17)
+    echo = dnet(shop, "exec", "-i", "db", "--", "cat", stdin=data)
+    assert (len(echo), hashlib.sha256(echo).digest()) == (32 << 20, hashlib.sha256(data).digest())
+
+
 @slow
 @pytest.mark.parametrize("way", ["SSH", "Swarm link"])
 def test_upload_from_a_laptop_at_1_mbit(shop: Lab, way: str) -> None:

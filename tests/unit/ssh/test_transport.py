@@ -93,11 +93,13 @@ async def transported(
 
 
 async def exchange(transport: SshNodeLink, sent: bytes) -> bytes:
-    """Sends, closes the input, and reads to the end."""
+    """Sends and closes the input, while reading to the end: an echo that is not read stops the sender."""
     with contextlib.closing(await transport.dial()) as stream:
-        await stream.write(sent)
-        await stream.write_eof()
-        return await output(stream)
+        async with asyncio.TaskGroup() as group:
+            received = group.create_task(output(stream))
+            await stream.write(sent)
+            await stream.write_eof()
+        return received.result()
 
 
 def commands(socket_path: str) -> dict[str, Any]:
