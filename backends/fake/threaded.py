@@ -56,7 +56,8 @@ class ThreadedFakeServer:
 
     def engine_of(self, node: str) -> str:
         """Returns the socket path of the simulated engine on the node ``node``."""
-        return asyncio.run_coroutine_threadsafe(self.server.engine_of(node), self._loop.result()).result()
+        loop = self._loop.result()
+        return self._result(self.call(lambda server: asyncio.run_coroutine_threadsafe(server.engine_of(node), loop)))
 
     async def simulate(self, function: Callable[[World], _T]) -> _T:
         """Like ``call``, for a function of the simulated swarm and from another event loop."""
@@ -76,6 +77,10 @@ class ThreadedFakeServer:
                 done.set_exception(error)
 
         self._loop.result().call_soon_threadsafe(run_in_loop)
+        return self._result(done)
+
+    def _result(self, done: Future[_T]) -> _T:
+        """Waits for work in the server's thread. A loop that is closing accepts work, but never runs it."""
         while True:
             try:
                 return done.result(timeout=1.0)

@@ -590,3 +590,14 @@ def test_threaded_server_is_usable_from_another_thread() -> None:
         status, _, _ = asyncio.run(Client(server.socket_path).raw("GET", "/_ping"))
         # THEN both sides see it
         assert (name, status) == ("manager-1", 200)
+
+
+def test_a_request_that_the_ended_server_never_ran_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a loop that has stopped running, but is not closed yet
+    with ThreadedFakeServer("quiet") as server:
+        pass
+    with contextlib.closing(asyncio.new_event_loop()) as loop:
+        monkeypatch.setattr(server._loop, "result", lambda: loop)
+        # WHEN a node's engine is requested THEN the caller does not wait for ever
+        with pytest.raises(RuntimeError, match="the server has ended"):
+            server.engine_of("worker-1")
