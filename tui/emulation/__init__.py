@@ -1,0 +1,1 @@
+"""Terminal emulation for the shells in the dock."""
