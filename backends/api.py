@@ -482,6 +482,20 @@ class Interest:
     processes: str = ""
     """ID of the container whose processes are on screen."""
 
+    def merged(self, other: Interest) -> Interest:
+        """Returns the data that two panes need together."""
+        return Interest(
+            kinds=self.kinds | other.kinds,
+            services=self.services | other.services,
+            networks=self.networks | other.networks,
+            load=self.load or other.load,
+            visible=self.visible | other.visible,
+            alarm_load=self.alarm_load or other.alarm_load,
+            all_load=self.all_load or other.all_load,
+            traffic=self.traffic or other.traffic,
+            processes=self.processes or other.processes,
+        )
+
 
 class EventLog(Protocol):
     """Bounded history of Docker events, oldest first.

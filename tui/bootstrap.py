@@ -56,6 +56,7 @@ class Composition:
         self._config = config
         self._home = Path(folders.home())
         self.tools_image, self.columns, self.alarms = config.tools_image, config.columns, config.alarms
+        self.dock = config.dock
         self._journal = Path(folders.state(), "journal.jsonl")
         self.warn: Callable[[str], object] = _log.warning
         """Tells the user about a problem."""

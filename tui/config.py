@@ -103,6 +103,8 @@ class Settings:
     """The image that the Swarm link borrows on nodes without a task."""
     tools_image: str = ""
     """The image that provides the tools for a debug shell; empty uses the node's own programs."""
+    dock: bool = False
+    """Whether shells and logs open in the dock instead of at full size."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
     context_urls: Mapping[str, str] = field(default_factory=dict)
     """The addresses of the docker contexts in ``contexts``. Their limits on the Swarm link hold for ``-H`` too."""
@@ -280,6 +282,7 @@ class _SettingsReader:
             "fps": self._number(*FPS),
             "keymap": self._one_of(tuple(PRESETS)),
             "keys": self._keys,
+            "dock": self._bool,
             "ssh": self._bool,
             "ssh_sudo": self._bool,
             "via_swarm": self._one_of(get_args(ViaSwarmSetting)),

@@ -226,6 +226,7 @@ class FakeSessionFactory:
         self.columns: dict[str, list[str]] = {}
         self.alarms = AlarmSettings()
         self.tools_image = ""
+        self.dock = False
 
     def context(self, name: str) -> Session:
         return self._record(Session(cluster=FakeCluster(live()), context=name, clock=lambda: NOW))

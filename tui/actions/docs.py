@@ -34,7 +34,8 @@ Keys that copy text use your terminal's clipboard, so they also work over SSH.
 _OWN = """## Text input and secrets
 
 On the pages below, the page's own keys take precedence over the global keys. You cannot bind a printable character
-where it would be typed as text, or bind one key to two actions in the same place. `^q`, `^p` and `F9` work everywhere.
+where it would be typed as text, or bind one key to two actions in the same place. `^q`, `^p` and `F9` work everywhere
+but in a shell. The keys of the dock follow its prefix, `^]`.
 These editing keys work in any text field, unless the page uses them for something else: `←` `→` `home` `end` `^a` `^u`
 `^k` `^w`.
 """

@@ -242,7 +242,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
         "Copies the selection, or the line under the cursor, to your clipboard.",
         "c",
         call="copy-page",
-        views=PAGE_IDS - {"help", "contexts", "form", "unlock", "join", "reach", "tokens"},
+        views=PAGE_IDS - {"help", "contexts", "form", "unlock", "join", "reach", "tokens", "dock"},
         footer=11,
     ),
     page_action(

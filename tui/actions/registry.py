@@ -6,6 +6,7 @@ from tui.actions.alarms import ALARMS
 from tui.actions.arrange import ARRANGE, Tables, sort_actions
 from tui.actions.changing import CHANGING
 from tui.actions.containers import CONTAINERS
+from tui.actions.dock import DOCK
 from tui.actions.files import FILES
 from tui.actions.forms import FORM_ACTIONS
 from tui.actions.handlers import CallHandler
@@ -61,6 +62,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *ARRANGE,
     *VIEW_ACTIONS,
     *PANES,
+    *DOCK,
     *MOVES,
     *PROGRAM,
     *FORM_KEYS,

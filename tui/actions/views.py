@@ -97,6 +97,7 @@ INNER: tuple[ViewSpec, ...] = (
     _view("files", "files of a container or volume"),
     _view("top", "busiest containers of the whole swarm", "", Kind.CONTAINER, Kind.TASK),
     _view("forwards", "container ports forwarded to this machine"),
+    _view("sessions", "shells in the docks of all clusters"),
     _view("disk", "docker's disk usage on every node", "", Kind.NODE),
 )
 
@@ -119,6 +120,8 @@ PAGES: tuple[ViewSpec, ...] = (
     _view("drivers", "network drivers and the container network model"),
     _view("form", "create/edit form", "", Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER),
     _view("contexts", "docker contexts"),
+    _view("terminal", "scrollback of a shell in the dock"),
+    _view("dock", "tabs below or beside the list"),
 )
 
 VIEWS = MappingProxyType({view.id: view for view in (*LISTS, *INNER, *PAGES)})
@@ -130,4 +133,4 @@ TABLE_IDS = LIST_IDS - {"overview", "topology"}
 #: Ids of all pages.
 PAGE_IDS = frozenset(view.id for view in PAGES)
 #: IDs of the text pages, searchable with ``/``, ``n`` and ``N``.
-TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "all", "trace"})
+TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "all", "trace", "terminal"})

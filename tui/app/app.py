@@ -12,7 +12,7 @@ from importlib import import_module
 from rich.console import RenderableType
 from textual.app import SystemCommand
 from textual.command import Provider
-from textual.events import Event, Key, MouseEvent, Paste
+from textual.events import Event, Key, MouseDown, MouseEvent, Paste
 from textual.screen import Screen
 
 from tui.actions.keys.keymap import Keymap
@@ -113,6 +113,8 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
         if isinstance(event, MouseEvent) and self._takeover is not None:
             return  # it would overtake queued keys and hit rows that were not on screen
+        if isinstance(event, MouseDown) and not event.is_forwarded and self.screen is self.main:
+            self.main.focus_pane_at(event.screen_x, event.screen_y)
         if typed and self._takeover is not None:
             self._takeover.keys.append(event)
         elif typed and self.screen is self.main:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
@@ -71,6 +72,9 @@ def call(workspace: Workspace, name: str, arguments: Sequence[str]) -> None:
     """Runs the handler ``name``: one of ``_HANDLERS``, or else that of the open dialog or the current page."""
     if name in _HANDLERS:
         _HANDLERS[name](workspace, *arguments)
+        return
+    if name.startswith("dock."):
+        workspace.dock.act(name.removeprefix("dock."))
         return
     if name not in CALLED:
         raise LookupError(f"unknown action {name}")
@@ -164,6 +168,20 @@ def _go_to_alarm(workspace: Workspace) -> None:
     source.alarms.go(announced=source in announced)
 
 
+def _session(workspace: Workspace, id: str, *, close: bool) -> None:
+    """Goes to the shell with this ID, in whichever cluster it runs, or closes it."""
+    for owner in workspace.app.clusters.all:
+        for tab in owner.dock.tabs if owner.has_dock else ():
+            if tab.terminal is None or str(tab.terminal.shell.id) != id:
+                continue
+            if close:
+                owner.dock.ask_to_close(tab, workspace)
+            else:
+                workspace.app.clusters.show(owner)
+                owner.dock.enter(tab)
+            return
+
+
 #: Handlers that work on every page. Each takes the workspace and the action's arguments.
 _HANDLERS: dict[str, Callable[..., None]] = {
     "detail-size": lambda workspace: workspace.screen.resize_detail(),
@@ -185,4 +203,6 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "copy-files": _copy_files,
     "question": lambda workspace: workspace.prompts.open_next(),
     "alarm-go": _go_to_alarm,
+    "session-open": partial(_session, close=False),
+    "session-close": partial(_session, close=True),
 }

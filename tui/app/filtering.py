@@ -65,7 +65,7 @@ class FilterInput:
             text, self._edit = self._edit.text, None
             self._remember(text)
             self._workspace.page.set_filter(text)
-            self._workspace.nav.amend(self._workspace.page.current_location)
+            self._workspace.nav.amend(self._workspace.pages.location)
             self._workspace.redraw_footer()
 
     def cancel(self) -> None:

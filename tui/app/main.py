@@ -26,6 +26,7 @@ from tui.widgets.bar import Bar
 if TYPE_CHECKING:
     from tui.app.app import DnetApp
     from tui.app.workspace import Workspace
+    from tui.widgets.handle import Handle
 
 #: Actions whose global keys also work while a dialog, a prompt or the palette has the keyboard.
 _ABOVE_DIALOGS = ("quit", "cluster.next")
@@ -98,9 +99,18 @@ class MainScreen(SteadyScreen):
         self.workspace.fit()
 
     def set_focus(self, widget: Widget | None, scroll_visible: bool = True, from_app_focus: bool = False) -> None:
-        """Focuses a widget, unless it belongs to a cluster in the background."""
-        if widget is None or self.workspace.pages in widget.ancestors:
+        """Focuses a widget, unless it belongs to a cluster in the background or to a page without the keyboard."""
+        workspace = self.workspace
+        if widget is None or (workspace.page if workspace.has_dock else workspace.pages) in widget.ancestors:
             super().set_focus(widget, scroll_visible, from_app_focus)
+
+    def focus_pane_at(self, x: int, y: int) -> None:
+        """Gives the keyboard to the page or the dock's pane under the pointer."""
+        if self.workspace.has_dock and not self.workspace.overlay_takes_keys:
+            self.workspace.dock.mouse_down(x, y)
+
+    def on_handle_dragged(self, message: Handle.Dragged) -> None:
+        self.workspace.dock.dragged(message.handle, message.x, message.y)
 
     # Keys
 
@@ -124,6 +134,8 @@ class MainScreen(SteadyScreen):
         event.prevent_default()
         workspace, guard, keymap, key = self.workspace, self.input_guard, self.keymap, event.key
         workspace.cluster.on_key()
+        if self._to_shell(event):
+            return
         if key == "escape" and self.toast.text and self._escape_discards_input():
             self.toast.hide()
             return
@@ -142,10 +154,25 @@ class MainScreen(SteadyScreen):
                 workspace.typed_ahead.key(event)
         elif not accepted and key not in ("escape", "ctrl+c"):
             workspace.hint("key ignored: typed too soon after this prompt opened")
+        elif workspace.in_dock_menu:
+            workspace.dock.menu_key(event)
         elif key == "ctrl+c" and not workspace.overlay_has_keys:
             workspace.hint(keymap.quit_hint(typing=workspace.page.typing or workspace.filter_input.active))
         elif not (any(target.key(event) for target in workspace.inputs) or workspace.page.consume_key(event)):
             workspace.press(key)
+
+    def _to_shell(self, event: events.Key | events.Paste) -> bool:
+        """Passes input to the shell that has the keyboard, if one has. Returns whether the input is dealt with."""
+        workspace, terminal = self.workspace, self.workspace.shell_with_keys
+        if terminal is None:
+            # Raw keys were typed for a shell that has lost the keyboard since, as by a click.
+            return isinstance(event, events.Key) and event.key == "raw" and not workspace.typed_ahead.active
+        self.toast.dismiss_on_input(event)
+        if isinstance(event, events.Key) and self.keymap.is_prefix(event.key):
+            workspace.dock.act("prefix")
+        else:
+            terminal.type(event)
+        return True
 
     def works_above_dialogs(self, key: str) -> bool:
         return self.keymap.is_global(key) and any(self.keymap.is_bound_to(key, action) for action in _ABOVE_DIALOGS)
@@ -171,12 +198,16 @@ class MainScreen(SteadyScreen):
         """
         event.stop()
         workspace = self.workspace
+        if self._to_shell(event):
+            return
         self.toast.dismiss_on_input(event)
         accepted = self.input_guard.accepts(event)
         if workspace.typed_ahead.active and not (accepted and workspace.input_has_focus):
             workspace.typed_ahead.paste(event.text)
         elif not accepted:
             workspace.hint("paste ignored: too soon after this prompt opened")
+        elif workspace.in_dock_menu:
+            workspace.hint("paste ignored: press enter to go into the pane")
         elif not (any(target.paste(event.text) for target in workspace.inputs) or workspace.page.paste(event.text)):
             self._paste_command(event.text)
 
@@ -205,6 +236,8 @@ class MainScreen(SteadyScreen):
             pressed = next((one.keys[0] for one in actions if one.keys and display(one.keys[0]) == rest), None)
             if pressed is not None:
                 workspace.press(pressed)
+        elif name == "dock":
+            workspace.dock.clicked(rest)
         elif name == "cluster":
             self.dnet.clusters.show_named(rest)
         elif name == "tab" or name in VIEWS:

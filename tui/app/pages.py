@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from textual.app import ComposeResult
-from textual.containers import Container
 from textual.widget import Widget
 
 from backends.state.projects import is_standalone
@@ -17,6 +16,7 @@ from tui.locations import Location
 from tui.screens.page import Page
 from tui.screens.pages.contexts import contexts_table
 from tui.screens.pages.state import StatePage
+from tui.screens.panes import PlannedWidget
 from tui.screens.registry import make_page, page_id
 from tui.tables.registry import table_of
 from tui.tables.spec import TableSpec
@@ -26,8 +26,11 @@ if TYPE_CHECKING:
     from tui.widgets.table import ResourceTable
 
 
-class PageHost(Container):
-    """Holds a cluster's pages and its navigation history. Mounts a page on first use, and shows one at a time."""
+class PageHost(PlannedWidget):
+    """Holds a cluster's pages and its navigation history. Mounts a page on first use, and shows one at a time.
+
+    The pages in the dock are its children too, but are not in ``by_id``.
+    """
 
     BLANK = True
     DEFAULT_CSS = "PageHost { height: 1fr; width: 1fr; layout: vertical; overflow: hidden; }"
@@ -99,7 +102,7 @@ class PageHost(Container):
         """
         workspace, page, current = self._workspace, self.page, self.location
         if workspace.on_detail:
-            if workspace.pane_layout.only_detail:
+            if page.pane_layout.only_detail:
                 workspace.screen.resize_detail(DETAIL_SIZES[0])
             page.focus_pane()
         elif current.filter:
@@ -127,6 +130,17 @@ class PageHost(Container):
         else:
             self._show_location()
 
+    def release(self) -> Page:
+        """Gives up the current page, which keeps running, and goes back to where the user came from."""
+        self._workspace.filter_input.end()
+        location = self.location
+        self.nav.amend(location)
+        page = self.by_id.pop(page_id(location))
+        last = self.nav.last if self.nav.last is not None and self.nav.last.view != location.view else None
+        self.nav.go_up(self.nav.parent() or last or Location("overview"))
+        self._show_location()
+        return page
+
     def on_resource_table_row_selected(self, message: ResourceTable.RowSelected) -> None:
         """Handles a double click on a row as if Enter had been pressed."""
         message.stop()
@@ -139,7 +153,7 @@ class PageHost(Container):
         page = self.by_id.get(name)
         if page is None:
             page = self.by_id[name] = make_page(location, self.table_of)
-            page.ui, page.pane_layout = self._workspace, self._workspace.pane_layout
+            page.ui, page.pane_layout = self._workspace, self._workspace.page_layout
             page.when_mounted = self._page_mounted
         return page
 
@@ -169,10 +183,12 @@ class PageHost(Container):
             return
         # Changes that arrived while the page was mounting need no frame of their own.
         workspace.ctx = workspace.render_context()
+        if workspace.has_dock:
+            workspace.dock.arrange()
         self.show_state()
         if self.page is page:
             page.display = True
-            page.adapt(workspace.pane_layout)
+            page.adapt(workspace.page_layout)
             page.open(self.nav.location, workspace.ctx)
             workspace.filter_input.reapply()
             focused = workspace.screen.focused
@@ -205,7 +221,7 @@ class PageHost(Container):
         page.focus_pane()
 
     def fit(self) -> None:
-        shape = self._workspace.pane_layout
+        shape = self._workspace.page_layout
         for page in self.by_id.values():
             page.pane_layout = shape
         if self.shows_state:

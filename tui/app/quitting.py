@@ -28,21 +28,25 @@ def confirm_leaving(
         return
     sent: list[str] = []
     dropped: list[str] = []
-    forwards: list[str] = []
+    running: list[str] = []
     for one in ending:
+        for shell in one.shells:
+            if shell.end is None or shell.one_off is not None:
+                fate = "will be ended" if shell.one_off is None else "will be closed, and its temporary task removed"
+                running.append(one.labelled(f"The shell in {shell.target.title} {fate}."))
         own_sent, own_dropped = _unfinished(one)
         if not (quitting and one.on_screen) and one.forward_count:
-            forwards.append(one.labelled(f"{plural(one.forward_count, 'port forward')} will be stopped."))
+            running.append(one.labelled(f"{plural(one.forward_count, 'port forward')} will be stopped."))
         sent += map(one.labelled, own_sent) if quitting else own_sent
         dropped += map(one.labelled, own_dropped) if quitting else own_dropped
-    if not (sent or dropped or forwards):
+    if not (sent or dropped or running):
         leave()
         return
     # A plan arriving during this prompt would replace it with another prompt.
     for waiting in tuple(workspace.active_changes.planned):
         waiting.on_button("cancel")
     workspace.command.close()
-    workspace.prompt_pane.open(LeavePrompt(workspace, "Quit" if quitting else "Close", sent, dropped, leave, forwards))
+    workspace.prompt_pane.open(LeavePrompt(workspace, "Quit" if quitting else "Close", sent, dropped, leave, running))
 
 
 def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
@@ -72,11 +76,11 @@ class LeavePrompt(YesNo):
         sent: Sequence[str],
         dropped: Sequence[str],
         leave: Callable[[], None],
-        forwards: Sequence[str] = (),
+        running: Sequence[str] = (),
     ) -> None:
         super().__init__(workspace, "", (), verb.lower(), lambda yes: leave() if yes else None)
         self.verb, self.labels, self.names_cluster = verb, ("Stay", verb), verb != "Quit"
-        self._sent, self._dropped, self._forwards = sent, dropped, forwards
+        self._sent, self._dropped, self._running = sent, dropped, running
 
     def title(self) -> str:
         if not self._sent:
@@ -88,8 +92,8 @@ class LeavePrompt(YesNo):
         out: list[Line] = []
         for text in self._sent:
             out += [((row, ""),) for row in wrap(f"{sym('changing')} {text}", cells, limit=2)]
-        for text in (*self._dropped, *self._forwards):
+        for text in (*self._dropped, *self._running):
             out += [((row, "muted"),) for row in wrap(text, cells, limit=2)]
         if len(out) > _MAX_ROWS:
-            out = [*out[: _MAX_ROWS - 1], (("… and more; :journal lists the sent changes", "muted"),)]
+            out = [*out[: _MAX_ROWS - 1], (("… and more; see :journal and :sessions", "muted"),)]
         return out

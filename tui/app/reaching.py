@@ -125,11 +125,13 @@ class NodeReach:
                 self._raise_if_link_failed(id for id in node_ids if id not in self._unservable)
 
     async def end(self) -> None:
-        """Ends the Swarm link, after a warning if port forwards or file copies use it."""
+        """Ends the Swarm link, after a warning if shells, port forwards or file copies use it."""
         workspace, served = self._workspace, self._nodes.swarm_link.served
         forwards = sum(one.node_id in served for one in workspace.forwards.open.values())
         copies = sum(one.node_id in served for one in workspace.running_copies)
-        used = [plural(forwards, "port forward")] if forwards else []
+        shells = sum(one.end is None and one.target.node_id in served for one in workspace.shells)
+        used = [plural(shells, "shell")] if shells else []
+        used += [plural(forwards, "port forward")] if forwards else []
         used += [plural(copies, "file copy", "file copies")] if copies else []
         if used and not await YesNo.ask(
             workspace, "End the Swarm link?", (f"This interrupts {listing(used)}.",), "end"

@@ -1,10 +1,10 @@
-"""Opens a shell in a container or on a node, hands it the real terminal, and restores the app afterwards."""
+"""Opens a shell in a container or on a node, and moves it between the real terminal and the dock."""
 
 from __future__ import annotations
 
-import asyncio
+import contextlib
 import os
-from collections.abc import Callable
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -12,27 +12,27 @@ from typing import TYPE_CHECKING
 from textual.app import SuspendNotSupported
 
 from backends.api import ExecRequest, ExecSession
-from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
-from backends.model import Key, Kind, Snapshot
+from backends.errors import BackendError, TimedOut, Unreachable
+from backends.model import Key, Kind
+from backends.state.relations import relations
 from tui.actions.exec_targets import ExecTarget, exec_targets, tasks_unlisted
 from tui.details.container import container_name
 from tui.details.objects import is_connected, name_of
+from tui.emulation.shell import Shell, ShellEnd, ShellTarget, TemporaryTask
 from tui.screens.tasks import wait_until
-from tui.terminal.handover import HandoverEnd, discard_input, hand_over, raw, wait_for_enter, window
+from tui.terminal.handover import discard_input, hand_over, raw, wait_for_enter, window
+from tui.terminal.pipes import write_all
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
 
-#: Seconds to wait for the exit code, since the engine may be unreachable.
-EXIT_CODE_TIMEOUT = 3.0
 #: Seconds to wait for the list of a service's tasks.
 _TASKS_TIMEOUT = 15.0
-#: Returns to the primary screen, shows the cursor and resets whatever the command has set.
-_RESET = "\x1b[?1047l\x1b7\x1b[r\x1b8\x1b[0m\x1b[?25h"
-#: Exit codes of a shell killed by a signal: 128 plus SIGHUP, SIGKILL or SIGTERM.
-_KILLED = frozenset({129, 137, 143})
-_MEANING = {126: "not executable", 127: "not found", 130: "interrupted", 137: "killed", 143: "terminated"}
+
+
+def _prefix_name(workspace: Workspace) -> str:
+    return workspace.keymap.prefix_label.replace("^", "ctrl+", 1)
 
 
 def banner(workspace: Workspace, title: str, command: str) -> str:
@@ -46,42 +46,26 @@ def banner(workspace: Workspace, title: str, command: str) -> str:
     )
     if "NO_COLOR" in os.environ and chip:
         chip = f"\x1b[7m {session.mark.upper()} \x1b[0m "
-    where = clean(workspace.labelled(title))
-    return f"\r\n{chip}\x1b[1m{where}\x1b[0m  {clean(command)}   \x1b[2mexit or ctrl+] to return\x1b[0m\r\n"
+    where, keys = clean(workspace.labelled(title)), f"exit or {_prefix_name(workspace)} to return"
+    return f"\r\n{chip}\x1b[1m{where}\x1b[0m  {clean(command)}   \x1b[2m{keys}\x1b[0m\r\n"
 
 
-def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, node: bool = False) -> tuple[str, bool]:
-    """Describes how a shell or command ended. Returns the message and whether it is an error.
-
-    ``title`` names the container in which the command ran. If ``node`` is set, it names a node instead.
-    """
-    title = f"on {title}" if node else f"in {title}"
-    if ending.problem:
-        return f"the connection to {command} {title} was lost: {ending.problem}", True
-    if ending.detached:
+def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
+    """Describes how a shell or command ended. ``end`` is ``None`` if the user detached and there is no dock for it."""
+    on_node = target.key.kind is Kind.NODE
+    what = f"{command} {'on' if on_node else 'in'} {target.title}"
+    if end is None:
         # The engine does not stop a command whose terminal goes away. It was sent ctrl-c and ctrl-d, which not every
         # program exits on. sshd sends a hangup.
-        return f"detached from {command} {title}" + ("" if node else "; its command may still be running"), False
-    if code is None:
-        return f"{command} {title} ended", False
-    meaning = f", {_MEANING[code]}" if code in _MEANING else ""
-    return f"{command} {title} exited with code {code}{meaning}", False
+        return f"detached from {what}" + ("" if on_node else "; its command may still be running")
+    return f"the connection to {what} was lost: {end.problem}" if end.problem else f"{what} {end}"
 
 
-async def run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> None:
-    """Runs an interactive shell or command in a container or on a node, giving it the terminal until it exits or the
-    user detaches.
-
-    Raises ``BackendError`` if it cannot start, for example because the image has no shell or the container has stopped.
-    """
+@contextlib.contextmanager
+def _opening(workspace: Workspace) -> Iterator[None]:
+    """Cleans up after an attempt to open a shell, whether or not it opened."""
     try:
-        if key.kind is Kind.SERVICE:
-            targets = await _replicas(workspace, key)
-            if len(targets) > 1:
-                workspace.choose_replica(key, targets, request)
-                return
-            key = targets[0].key
-        await _run_shell(workspace, key, request)
+        yield
     except _Cancelled:
         workspace.hint("cancelled")
     except Exception:
@@ -91,6 +75,87 @@ async def run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> Non
         if workspace.typed_ahead.end():
             workspace.hint("keys typed for the shell were dropped")
             workspace.input_guard.interrupt()
+
+
+async def run_shell(
+    workspace: Workspace, key: Key, request: ExecRequest, *, one_off: bool = False, docked: bool = False
+) -> None:
+    """Runs an interactive shell or command in a container or on a node, in the dock or on the real terminal.
+
+    With ``one_off``, it runs in a temporary task of the service ``key``. Raises ``BackendError`` if it cannot start,
+    for example because the image has no shell or the container has stopped.
+    """
+    with _opening(workspace):
+        if one_off:
+            await _run_in_one_off(workspace, key, request, docked)
+            return
+        if key.kind is Kind.SERVICE:
+            targets = await _replicas(workspace, key)
+            if len(targets) > 1:
+                workspace.choose_replica(key, targets, request)
+                return
+            key = targets[0].key
+        await _open(workspace, _target(workspace, key, request), docked=docked)
+
+
+async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecRequest, docked: bool) -> None:
+    from tui.screens.change.one_off import start_one_off
+
+    task = await start_one_off(workspace, service, request)
+    if task is None:
+        raise _Cancelled
+    target = ShellTarget(
+        key=service,
+        request=request,
+        name=task.name,
+        cluster=workspace.session.context,
+        node_id=task.node_id,
+        node=workspace.cluster.snapshot.node_name(task.node_id),
+    )
+    try:
+        await _open(workspace, target, docked=docked, one_off=task)
+    except BaseException:
+        if not any(shell.one_off is task for shell in workspace.shells):
+            await task.remove()
+        raise
+
+
+async def reopen(workspace: Workspace, shell: Shell) -> None:
+    """Opens a new shell where ``shell`` runs, or in what replaced its container. An ended shell's pane is reused."""
+    target, ended = shell.target, shell if shell.end is not None else None
+    request = replace(target.request, tools=None if target.request.tools is None else "")
+    with _opening(workspace):
+        if shell.one_off is not None and ended is None:
+            await _run_in_one_off(workspace, target.key, request, docked=True)
+            return
+        if shell.one_off is None:
+            target = _target(workspace, await _successor(workspace, target), request)
+        await _open(workspace, target, docked=True, one_off=shell.one_off, into=ended)
+
+
+async def _successor(workspace: Workspace, target: ShellTarget) -> Key:
+    """Returns the replica of the same name, or else the best one. Raises ``BackendError`` if there is none."""
+    if target.service_id:
+        replicas = await _replicas(workspace, Key(Kind.SERVICE, target.service_id))
+        return next((one for one in replicas if one.name == target.name), replicas[0]).key
+    snapshot = workspace.cluster.snapshot
+    if target.key.kind is not Kind.CONTAINER or target.key.id in snapshot.containers:
+        return target.key
+    for container in snapshot.containers.values():
+        if (container.node_id, container_name(container, snapshot)) == (target.node_id, target.name):
+            return container.key
+    raise BackendError(f"{target.title} no longer exists.")
+
+
+async def return_to_terminal(workspace: Workspace, shell: Shell) -> None:
+    """Hands the real terminal to a shell in the dock."""
+    with _opening(workspace):
+        if shell.end is not None or shell.emulator is None:
+            raise BackendError("The shell has ended.")
+        columns, rows = window(1)
+        shell.set_size(columns, rows)
+        # The line feeds move what the terminal showed into its own scrollback.
+        await _use_terminal(workspace, shell, "\r\n" * rows + shell.emulator.restore())
 
 
 async def _replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...]:
@@ -113,33 +178,41 @@ async def _replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...]:
     return targets
 
 
-async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> None:
-    snapshot = workspace.cluster.snapshot
-    title, node_id = _where(snapshot, key)
-    tools_note = ""
-    if not is_connected(snapshot, node_id):
-        workspace.hint(f"connecting to {snapshot.node_name(node_id)}; esc cancels")
-        if not await workspace.prompts.reach((node_id,), host=key.kind is Kind.NODE and request.tools is None):
+async def _open(
+    workspace: Workspace,
+    target: ShellTarget,
+    *,
+    docked: bool,
+    one_off: TemporaryTask | None = None,
+    into: Shell | None = None,
+) -> None:
+    """Starts a shell and shows it. ``into`` is an ended shell whose pane it takes over."""
+    snapshot, key, request, tools_note = workspace.cluster.snapshot, target.key, target.request, ""
+    if not is_connected(snapshot, target.node_id):
+        workspace.hint(f"connecting to {target.node}; esc cancels")
+        if not await workspace.prompts.reach((target.node_id,), host=key.kind is Kind.NODE and request.tools is None):
             raise _Cancelled
     if request.tools is not None:
-        image, tools_note = await _tools(workspace, node_id)
-        title, request = f"the network of {title}", replace(request, tools=image)
-    columns, rows = window(1)
-    sized = replace(request, env=request.env or ("TERM=xterm-256color",), size=(columns, rows))
-    workspace.hint(f"opening {title}")
-    session = await _start(workspace, key, sized)
+        image, tools_note = await _tools(workspace, target.node_id)
+        request = replace(request, tools=image)
+    size = into.size if into is not None else workspace.dock.next_pane_size if docked else window(1)
+    request = replace(request, env=request.env or ("TERM=xterm-256color",), size=size)
+    workspace.hint(f"opening {target.title}")
+    session = await (one_off.open(request) if one_off is not None else _start(workspace, key, request))
+    target = replace(target, request=request)
     command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
-    try:
-        greeting = banner(workspace, title.removeprefix("the "), tools_note or command)
-        reads_stdin = bool(request.command) and not request.command[0].endswith("sh")
-        lost = partial(_lost_notice, title, command, key=key)
-        ending, code = await _run_in_terminal(workspace, session, greeting, lost, show_output=reads_stdin)
-    except BaseException:
-        await session.close()
-        raise
-    text, bad = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
-    # Closing takes a moment, so do it in the background; the user may already open the next shell.
-    workspace.start_task(_close_and_report(workspace, session, text, bad=bad, failed=bool(code)), "shell")
+    shell = into if into is not None and into in workspace.shells else Shell(target, one_off)
+    if shell is not into:
+        workspace.shells.append(shell)
+    shell.start(session, target, command)
+    if docked and shell.emulator is not None:
+        workspace.hint("")
+        shell.send(workspace.typed_ahead.end().partition(workspace.keymap.prefix)[0].encode())
+        workspace.dock.enter(workspace.dock.add_shell(shell, shell.emulator))
+        return
+    if docked:
+        workspace.show_toast(shell.no_emulator, "warn")
+    await _use_terminal(workspace, shell, banner(workspace, target.title.removeprefix("the "), tools_note or command))
 
 
 class _Cancelled(Exception):
@@ -170,42 +243,25 @@ async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
     return "", f"tools from {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
 
 
-async def _close_and_report(workspace: Workspace, session: ExecSession, text: str, *, bad: bool, failed: bool) -> None:
-    await session.close()
-    if failed and not bad:
-        workspace.hint(text)  # without a check mark
-    else:
-        workspace.show_message(text, bad=bad)
-
-
-def _lost_notice(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
-    """Returns the notice to print in the terminal when a shell ends unexpectedly.
-
-    The notice asks the user to press enter or ctrl+] to return to the app. Without this pause, text still being typed
-    for the shell would trigger the app's shortcuts.
-    """
-    text, _ = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
-    hint = "the shell has ended; press ctrl+] or enter to return"
-    return f"{_RESET}\r\n\x1b[7m {clean(text)} \x1b[0m\r\n\x1b[2m{hint}\x1b[0m\r\n"
-
-
-def _exit_notice(code: int | None) -> str:
-    """Returns the line printed below a finished command's output: its exit code, and how to return to the app."""
-    ended = "ended" if code is None else f"exited with code {code}"
-    return f"{_RESET}\r\n\x1b[2m{ended}; press any key to return\x1b[0m\r\n"
-
-
-def _where(snapshot: Snapshot, key: Key) -> tuple[str, str]:
-    """Returns (title, node ID) for a shell on the object ``key``. An example title is ``db.1 on worker1``."""
-    node_id, name = "", name_of(snapshot, key)
-    if key.kind is Kind.NODE:
-        return name, key.id
-    if key.kind is Kind.TASK and key.id in snapshot.tasks:
-        node_id = snapshot.tasks[key.id].node_id
-    container = snapshot.containers.get(key.id)
+def _target(workspace: Workspace, key: Key, request: ExecRequest) -> ShellTarget:
+    snapshot = workspace.cluster.snapshot
+    container, task = snapshot.containers.get(key.id), snapshot.tasks.get(key.id)
+    name, node_id, service_id = name_of(snapshot, key), key.id if key.kind is Kind.NODE else "", ""
     if container is not None:
-        node_id, name = container.node_id, container_name(container, snapshot)
-    return name + (f" on {snapshot.node_name(node_id)}" if node_id else ""), node_id
+        name, node_id, service_id = container_name(container, snapshot), container.node_id, container.service_id
+        task = relations(snapshot).task_of(container)
+    elif task is not None:
+        node_id, service_id = task.node_id, task.service_id
+    return ShellTarget(
+        key=key,
+        request=request,
+        name=name,
+        cluster=workspace.session.context,
+        node_id=node_id,
+        node=snapshot.node_name(node_id) if node_id else "",
+        service_id=service_id if snapshot.is_manager else "",
+        task_id=task.id if task is not None else "",
+    )
 
 
 async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSession:
@@ -217,52 +273,55 @@ async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSe
     return await cluster.nodes.shell(key.id, request)
 
 
-async def _run_in_terminal(
-    workspace: Workspace,
-    session: ExecSession,
-    greeting: str,
-    lost: Callable[[HandoverEnd, int | None], str],
-    *,
-    show_output: bool = False,
-) -> tuple[HandoverEnd, int | None]:
-    """Hands the terminal to a shell or command in a container. Returns (how it ended, exit code).
-
-    If the session dies, waits for Enter, so that keys meant for the shell do not trigger dnet-tui's shortcuts.
-    """
-    ending, code = HandoverEnd(), None
+async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> None:
+    """Hands the real terminal to a shell. Afterwards it goes to the dock if it still runs or came from there."""
+    tab = workspace.dock.tab_of(shell) if workspace.has_dock else None
     try:
-        with workspace.suspended(), raw(0):
-            os.write(1, greeting.encode("utf-8", "replace"))
+        await _run_in_terminal(workspace, shell, greeting)
+    except BaseException:
+        if tab is None:
+            workspace.close_shell(shell)
+        raise
+    if shell.emulator is not None and (shell.end is None or tab is not None):
+        workspace.dock.select(workspace.dock.add_shell(shell, shell.emulator))
+        workspace.dock.leave()
+        if shell.end is None:
+            workspace.hint(f"the shell is in the dock; {workspace.keymap.prefix_label} returns to it")
+        return
+    if shell.end is None:
+        workspace.show_toast(shell.no_emulator, "warn")
+    text, end = outcome(shell.target, shell.command, shell.end), shell.end or ShellEnd()
+    # A command that failed gets no check mark.
+    report = workspace.hint if end.code else partial(workspace.show_message, bad=bool(end.problem))
+    workspace.close_shell(shell, partial(report, text))
+
+
+async def _run_in_terminal(workspace: Workspace, shell: Shell, greeting: str) -> None:
+    """Connects the real terminal to a shell until it ends or the user presses the prefix key.
+
+    If the shell dies, waits for Enter, so that keys meant for the shell do not trigger dnet-tui's shortcuts.
+    """
+    command, prefix = shell.target.request.command, workspace.keymap.prefix.encode()
+    show_output, typing = bool(command) and not command[0].endswith("sh"), False
+    try:
+        with workspace.suspended(), raw(0), shell.mirrored():
+            write_all(1, greeting.encode("utf-8", "replace"))
             typed = await workspace.typed_ahead.drain(workspace.app.enqueue_key)
-            ending, code = await wait_for_exit_code(session, await hand_over(session, typed=typed))
-            killed = not show_output and not ending.detached and (code is None or code in _KILLED)
-            if ending.problem or killed:
-                await wait_for_enter(lost(ending, code), typed=ending.typing)
-            elif show_output and not ending.detached:
-                await wait_for_enter(_exit_notice(code), any_key=True)
+            ending = await hand_over(shell, typed=typed, detach=prefix)
+            typing, end = ending.typing, shell.end
+            if ending.detached or end is None:
+                # The prompt stays on the primary screen; make later output start on a new line.
+                write_all(1, f"{shell.reset}\r\n".encode())
+            elif end.problem or (end.unexpected and not show_output):
+                text = clean(outcome(shell.target, shell.command, end))
+                hint = f"the shell has ended; press {_prefix_name(workspace)} or enter to return"
+                notice = f"{shell.reset}\r\n\x1b[7m {text} \x1b[0m\r\n\x1b[2m{hint}\x1b[0m\r\n"
+                await wait_for_enter(notice, typed=typing, detach=prefix)
+            elif show_output:
+                await wait_for_enter(f"{shell.reset}\r\n\x1b[2m{end}; press any key to return\x1b[0m\r\n", any_key=True)
             discard_input()
-            if ending.detached:
-                # The abandoned prompt stays on the primary screen; make later output start on a new line.
-                os.write(1, b"\r\n")
-    except SuspendNotSupported:
-        ending = HandoverEnd(problem="this terminal cannot run a shell")
+    except SuspendNotSupported as error:
+        raise BackendError(f"Cannot run a shell at full size: {error}.") from error
     finally:
-        if ending.typing or show_output:
+        if typing or (show_output and shell.end is not None):
             workspace.input_guard.interrupt()
-    return ending, code
-
-
-async def wait_for_exit_code(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
-    """Waits for the exit code of a ``docker exec`` command whose output has ended.
-
-    Returns ``(ending, exit code or None)``. If the wait timed out or lost its connection, ``ending.problem`` says so.
-    """
-    if ending.detached or ending.problem:
-        return ending, None
-    try:
-        async with asyncio.timeout(EXIT_CODE_TIMEOUT):
-            return ending, await session.wait()
-    except (Disconnected, TimedOut, Unreachable, TimeoutError):
-        return replace(ending, problem="no exit code was received; it may still be running"), None
-    except BackendError:
-        return ending, None  # the container no longer exists, so neither does the command

@@ -8,7 +8,7 @@ import logging
 import os
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from textual.app import SuspendNotSupported
@@ -48,11 +48,14 @@ if TYPE_CHECKING:
     from tui.actions.exec_targets import ExecTarget
     from tui.app.alarms import AlarmWatcher
     from tui.app.app import DnetApp
+    from tui.app.dock import Dock
     from tui.app.reaching import NodeReach
+    from tui.emulation.shell import Shell
     from tui.logs.last_lines import LastLinesReader
     from tui.screens.change.flow import ChangeFlow
     from tui.screens.copies import Copies, Copy
     from tui.screens.form.create_and_return import CreateAndReturn
+    from tui.screens.pages.terminal import TerminalPage
 
 _log = logging.getLogger(__name__)
 
@@ -63,7 +66,7 @@ STARTUP_DELAY = 2.0
 
 
 class Workspace:
-    """One open cluster: its connection, pages, dialogs, alarms, port forwards, running changes and shell.
+    """One open cluster: its connection, pages, dialogs, alarms, port forwards, running changes, shells and dock.
 
     A workspace keeps its cluster for life, and pages and dialogs reach a cluster only through their workspace. So
     nothing that was started for one cluster can act on another. Implements ``PageUi`` and its extensions.
@@ -96,6 +99,10 @@ class Workspace:
         self._started = self._closed = False
         self._tasks: set[asyncio.Task[None]] = set()
         self._shell_task: asyncio.Task[None] | None = None
+        self.shells: list[Shell] = []
+        """The shells in the dock, and the one that has the real terminal."""
+        self._closing_shells: set[Shell] = set()
+        self._dock: Dock | None = None
         self._watch_timer: Timer | None = None
         self._start_timer: Timer | None = None
         self._alarms: AlarmWatcher | None = None
@@ -143,6 +150,17 @@ class Workspace:
 
         self._copies = self._copies or Copies(self)
         return self._copies
+
+    @property
+    def dock(self) -> Dock:
+        from tui.app.dock import Dock
+
+        self._dock = self._dock or Dock(self)
+        return self._dock
+
+    @property
+    def has_dock(self) -> bool:
+        return self._dock is not None and bool(self._dock.tabs)
 
     @property
     def forward_count(self) -> int:
@@ -198,6 +216,8 @@ class Workspace:
         self.pages.hide()
         for overlay in self.overlays:
             overlay.display = False
+        if self._dock:
+            self._dock.arrange()
         self.watch_soon()
 
     def show(self) -> None:
@@ -218,14 +238,19 @@ class Workspace:
             self.bridge.flush(whole=True)
 
     def fit(self) -> None:
+        if self._dock:
+            self._dock.arrange()
         self.pages.fit()
         for overlay in self.overlays:
             overlay.fit()
 
     async def disconnect(self) -> None:
-        """Cancels running file copies and closes the connection to the cluster."""
+        """Ends the shells, cancels running file copies and closes the connection to the cluster."""
         self._closed = True
         self.bridge.stop()
+        closing = [shell.close() for shell in (*self.shells, *self._closing_shells)]
+        for error in filter(None, await asyncio.gather(*closing, return_exceptions=True)):
+            _log.warning("cannot close a shell: %s", error)
         if self._copies:
             await self._copies.close()
         await self.cluster.aclose()
@@ -236,8 +261,8 @@ class Workspace:
         self.dialog.leave()
         self.prompt_pane.leave()
         self.prompts.discard_deferred()
-        if self.page.ready:
-            self.page.close()
+        if self.pages.page.ready:
+            self.pages.page.close()
         for timer in filter(None, (self._watch_timer, self._start_timer)):
             timer.stop()
         if self._forwards:
@@ -284,7 +309,7 @@ class Workspace:
     @property
     def _can_draw(self) -> bool:
         """False before the widgets are mounted, and during exit, when Textual removes them before updates stop."""
-        return self.app.is_running and self.screen.is_mounted and self.page.is_attached
+        return self.app.is_running and self.screen.is_mounted and self.pages.page.is_attached
 
     def _frame(self, frame: Frame) -> None:
         """Updates the page, header, footer and any open dialog or prompt with a new cluster state."""
@@ -293,8 +318,10 @@ class Workspace:
         self.ctx = frame.ctx
         if frame.changes is None or frame.changes.links:
             self.pages.show_state()
-        if self.page.ready:
-            self.page.frame(frame)
+        if self.pages.page.ready:
+            self.pages.page.frame(frame)
+        if self._dock:
+            self._dock.frame(frame)
         self.screen.chrome.frame(frame)
         self.prompts.on_nodes_changed()
         self.dialog.redraw()
@@ -315,7 +342,8 @@ class Workspace:
         self.dialog.redraw()
         if self.pages.shows_state:
             self.pages.show_state()
-        return (self.page.ready and self.page.tick(now)) or moved
+        moved = (self._dock is not None and self._dock.tick(now)) or moved
+        return (self.pages.page.ready and self.pages.page.tick(now)) or moved
 
     def watch_soon(self) -> None:
         """Starts fetching the data that the current page needs, after a short debounce delay."""
@@ -326,7 +354,9 @@ class Workspace:
 
     def _watch_now(self) -> None:
         self._watch_timer = None
-        interest = self.page.interest if self.on_screen else Interest(ALWAYS)
+        interest = self.pages.page.interest if self.on_screen else Interest(ALWAYS)
+        if self._dock and self.on_screen:
+            interest = self._dock.with_needs(interest)
         if self.searched or self.located:
             interest = replace(
                 interest, kinds=interest.kinds | self.searched, services=interest.services | self.located
@@ -341,8 +371,9 @@ class Workspace:
 
     def _read_last_logs(self) -> None:
         """Starts fetching the last log lines of the selected task if it has failed, or of a service's newest such."""
-        key = self.page.current_location.cursor or next(iter(self.page.targets), None)
-        if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or self.page.pane == "log":
+        page = self.pages.page
+        key = page.current_location.cursor or next(iter(page.targets), None)
+        if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or page.pane == "log":
             return
         from tui.details.errors import described_failure
 
@@ -354,8 +385,8 @@ class Workspace:
 
     def _on_last_logs(self, task: Task) -> None:
         self.ctx = self.render_context()
-        if self.page.ready and self.on_screen:
-            self.page.frame(Frame(self.ctx, Changes(keys=frozenset({task.key}))))
+        if self.pages.page.ready and self.on_screen:
+            self.pages.page.frame(Frame(self.ctx, Changes(keys=frozenset({task.key}))))
 
     # Layout and navigation
 
@@ -372,29 +403,54 @@ class Workspace:
         return self.screen.detail_size
 
     @property
+    def page_layout(self) -> Layout:
+        """The layout of the main page, which shares the screen with the dock."""
+        return self._dock.page_layout if self._dock else self.pane_layout
+
+    @property
+    def _docked_page(self) -> Page | None:
+        return self._dock.focused_page if self._dock else None
+
+    @property
     def page(self) -> Page:
-        return self.pages.page
+        """The page that has the keyboard: one in the dock, or else the main page, ``pages.page``."""
+        return self._docked_page or self.pages.page
 
     @property
     def location(self) -> Location:
-        return self.pages.location
+        return self._docked_page.current_location if self._docked_page else self.pages.location
 
     @property
     def on_detail(self) -> bool:
         return self.page.pane == "detail"
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        self.pages.go(location, replace=replace)
+        docked = self._docked_page
+        if docked is not None and replace and location.view == docked.location.view:
+            docked.open(location, self.render_context())
+        elif location.view == "logs" and self.settings.dock:
+            self.dock.open(location)
+        else:
+            self._focus_main_page()
+            self.pages.go(location, replace=replace)
+
+    def _focus_main_page(self) -> None:
+        """Leaves the dock, unless the user is typing in a shell while something else navigates."""
+        if self._dock and self.shell_with_keys is None:
+            self._dock.leave()
 
     def back(self) -> None:
         if not self.cancel_shell():
-            self.pages.back()
+            (self.dock if self._docked_page and self.shell_with_keys is None else self.pages).back()
 
     def history(self, step: int) -> None:
+        self._focus_main_page()
         self.pages.walk(step)
 
     def cursor_moved(self) -> None:
-        self.nav.amend(self.page.current_location)
+        self.nav.amend(self.pages.location)
+        if self._dock:
+            self._dock.cursor_moved()
         self.redraw_footer()
         self.watch_soon()
 
@@ -410,19 +466,36 @@ class Workspace:
         return self.command.is_open or self.prompt_pane.is_open or self.dialog.has_keys
 
     @property
-    def input_has_focus(self) -> bool:
-        """Whether an input, prompt or dialog has the keyboard, so that a new dialog would steal the user's keys."""
+    def overlay_takes_keys(self) -> bool:
+        """Like ``overlay_has_keys``, but includes the palette, and excludes a prompt that only shows progress."""
         prompt = self.prompt_pane.prompt
         return (
             self.command.is_open
             or (prompt is not None and prompt.takes_keys)
             or self.dialog.has_keys
-            or self.filter_input.active
             or self.app.screen is not self.screen
         )
 
+    @property
+    def shell_with_keys(self) -> TerminalPage | None:
+        """The shell in the dock that gets every key but the prefix."""
+        terminal = self._dock.typed_into if self._dock else None
+        return None if terminal is None or self.overlay_takes_keys else terminal
+
+    @property
+    def in_dock_menu(self) -> bool:
+        return self._dock is not None and self._dock.in_menu and not self.overlay_takes_keys
+
+    @property
+    def input_has_focus(self) -> bool:
+        """Whether an input, prompt, dialog or shell has the keyboard, so that a new dialog would steal keys."""
+        return self.overlay_takes_keys or self.filter_input.active or self.shell_with_keys is not None
+
     def open_dialog(self, dialog: Dialog) -> None:
-        if isinstance(dialog, Prompt):
+        if self.shell_with_keys is not None:
+            if not isinstance(dialog, Prompt) or dialog.takes_keys:
+                self.prompts.offer(dialog)  # queued until the user asks for it
+        elif isinstance(dialog, Prompt):
             self.prompt_pane.open(dialog)
         else:
             self.dialog.open(dialog)
@@ -549,14 +622,46 @@ class Workspace:
 
     # Shells and other programs
 
-    def run_shell(self, key: Key, request: ExecRequest) -> None:
+    def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
         from tui.app.shell import run_shell
 
+        self._start_shell(partial(run_shell, self, key, request, one_off=one_off, docked=self.settings.dock))
+
+    def reopen_shell(self, shell: Shell) -> None:
+        from tui.app.shell import reopen
+
+        self._start_shell(partial(reopen, self, shell))
+
+    def hand_terminal_to(self, shell: Shell) -> None:
+        from tui.app.shell import return_to_terminal
+
+        self._start_shell(partial(return_to_terminal, self, shell))
+
+    def _start_shell(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         if self.shell_active:
             self.hint("a shell is being opened; esc cancels")
             return
         self.typed_ahead.start()
-        self._shell_task = self.start_task(run_shell(self, key, request), "shell")
+        self._shell_task = self.start_task(work(), "shell")
+
+    def close_shell(self, shell: Shell, report: Callable[[], None] = lambda: None) -> None:
+        """Ends a shell in the background, since that takes a moment. Then calls ``report``."""
+
+        async def close() -> None:
+            try:
+                await shell.close()
+            finally:
+                self._closing_shells.discard(shell)
+            report()
+
+        if shell in self.shells:
+            self.shells.remove(shell)
+            self._closing_shells.add(shell)
+            self.start_task(close(), "close the shell")
+
+    @property
+    def all_shells(self) -> Sequence[Shell]:
+        return [shell for workspace in self.app.clusters.all for shell in workspace.shells]
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         from tui.screens.picker import ReplicaPicker

@@ -96,6 +96,10 @@ class SessionFactory(Protocol):
         """Image that provides the tools for a debug shell; empty to use the node's own programs."""
 
     @property
+    def dock(self) -> bool:
+        """Whether shells and logs open in the dock."""
+
+    @property
     def columns(self) -> Mapping[str, Sequence[str]]:
         """The user's custom columns, by view name."""
 

@@ -7,29 +7,33 @@ and register it in ``tui.screens.registry``.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from textual import events
-from textual.layout import Layout as TextualLayout
-from textual.widget import Widget
 
 from backends.api import Interest
 from backends.model import Key
 from tui.bridge import Frame
+from tui.details.objects import short_name
+from tui.frame.dock import News
 from tui.frame.layout import Layout
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.screens.panes import LayoutPlan, PlannedLayout
+from tui.screens.panes import PlannedWidget
 from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
 
+_numbers = itertools.count()
 
-class Page(Widget):
+
+class Page(PlannedWidget):
     """Base class of the UI's pages, such as the service list or the log viewer.
 
     Every method runs on the event loop and must not block on the network.
@@ -49,6 +53,8 @@ class Page(Widget):
 
     ready = False
     """Whether the page is mounted, so that its methods may be called."""
+    on_screen = False
+    """For a page in the dock, whether its tab is visible."""
     filterable = False
     """Whether the page can be filtered or searched with the ``/`` key."""
     searches = False
@@ -58,35 +64,11 @@ class Page(Widget):
 
     def __init__(self, location: Location, page_id: str = "") -> None:
         self.page_id = page_id or location.view
-        super().__init__(id=f"page-{self.page_id}")
+        super().__init__(id=f"page-{next(_numbers)}")
         self.location = location
         self.when_mounted: Callable[[Page], None] = lambda _: None
+        self._tab_name = ""
         self._acts: dict[str, Callable[[], object]] = {}
-        self._planned: PlannedLayout | None = None
-
-    @property
-    def layout(self) -> TextualLayout:
-        """The layout that ``lay_out`` has set, or else Textual's default.
-
-        This override is needed because Textual's styles accept only the name of a layout, not a layout object.
-        """
-        return self._planned or super().layout
-
-    def lay_out(self, plan: LayoutPlan) -> None:
-        """Sets the page's layout function, ``plan(width, height)``, which returns a region for each widget ID.
-
-        Widgets that get no region are hidden.
-        """
-        self._planned = PlannedLayout(plan)
-
-    def relayout(self) -> None:
-        """Forces Textual to recompute the page's layout, even if the page's size has not changed.
-
-        The layout is requested through a child widget. Textual would reuse its cached layout if the page requested it
-        directly.
-        """
-        for child in self.children[:1]:
-            child.refresh(layout=True)
 
     def on_mount(self) -> None:
         """Tells the workspace that this page is ready to be shown.
@@ -115,6 +97,27 @@ class Page(Widget):
     def adapt(self, shape: Layout) -> None:
         """Applies a new layout after the terminal is resized or the detail pane's size is changed with ``v``."""
         self.pane_layout = shape
+
+    # Called by the dock
+
+    def show_focus(self, focused: bool) -> None:
+        """Shows in the title bars whether this page has the keyboard."""
+        for child in self.children:
+            if isinstance(child, TitleRule):
+                child.show(dimmed=not focused)
+
+    @property
+    def tab_name(self) -> str:
+        return self._tab_name or self.location.view
+
+    def name_tab(self, ctx: RenderContext) -> None:
+        """Stores the name of the page's tab, so that it outlives the object that the page shows."""
+        names = [short_name(ctx.snapshot, key) for key in self.location.scope[-1:]]
+        self._tab_name = " ".join((self.location.view, *names))
+
+    def news(self) -> News:
+        """Returns what has happened since the last call. The dock marks a hidden tab with it."""
+        return News.NONE
 
     # Queried by the screen
 

@@ -37,5 +37,27 @@ class PlannedLayout(Layout):
         ]
 
 
+class PlannedWidget(Widget):
+    """A widget whose children are positioned by a function, once ``lay_out`` has been called."""
+
+    _planned: PlannedLayout | None = None
+
+    @property
+    def layout(self) -> Layout:
+        """This override is needed because Textual's styles accept only the name of a layout, not a layout object."""
+        return self._planned or super().layout
+
+    def lay_out(self, plan: LayoutPlan) -> None:
+        self._planned = PlannedLayout(plan)
+
+    def relayout(self) -> None:
+        """Forces Textual to recompute the layout, even if this widget's size has not changed.
+
+        The layout is requested through a child. Textual would reuse its cached layout if this widget requested it.
+        """
+        for child in self.children[:1]:
+            child.refresh(layout=True)
+
+
 def regions_of(areas: Mapping[str, Area]) -> dict[str, Region]:
     return {name: Region(*area) for name, area in areas.items()}

@@ -40,6 +40,7 @@ PAGES: dict[str, str] = {
     "files": "tui.screens.pages.files:FilesPage",
     "alarms": "tui.screens.pages.alarms:AlarmsPage",
     "forwards": "tui.screens.pages.network.forwards:ForwardsPage",
+    "sessions": "tui.screens.pages.sessions:SessionsPage",
     "disk": "tui.screens.pages.disk:DiskPage",
     "doctor": "tui.screens.pages.network.doctor:DoctorPage",
     "journal": "tui.screens.pages.journal:JournalPage",

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 #: The ``tui.tables`` module of each view; it defines the table under the view's name in upper case.
 _MODULES = {
     **{view: view for view in ("nodes", "services", "tasks", "containers", "stacks", "events", "rollouts", "rollout")},
-    **{view: view for view in ("journal", "alarms", "files", "tree", "grid", "top", "disk")},
+    **{view: view for view in ("journal", "alarms", "files", "tree", "grid", "top", "disk", "sessions")},
     **dict.fromkeys(("volumes", "images", "configs", "secrets"), "storage"),
     **{
         view: f"network.{view}"

@@ -15,19 +15,29 @@ import threading
 import tty
 from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass
+from typing import Protocol
 
-from backends.api import ExecSession
 from backends.errors import BackendError
 from tui.terminal.pipes import ThreadedWriter
 
 #: The detach key ``ctrl+]``, as in telnet.
 DETACH_KEY = b"\x1d"
-#: Detach key, ctrl+c and ctrl+d; carriage return and line feed.
-_BACK, _ENTER = b"\x1d\x03\x04", b"\r\n"
+#: ctrl+c and ctrl+d; carriage return and line feed.
+_BACK, _ENTER = b"\x03\x04", b"\r\n"
 #: Bytes that end a command being typed.
 _ENDS = (b"\r", b"\n", b"\x03", b"\x04")
 #: Bytes that may be queued in each direction. More output would delay the effect of ctrl+c on a slow terminal.
 _INPUT_LIMIT = _OUTPUT_LIMIT = 65536
+
+
+class TerminalStream(Protocol):
+    """The part of ``ExecSession`` that a handover uses."""
+
+    async def read(self) -> bytes: ...
+
+    async def write(self, data: bytes) -> None: ...
+
+    async def resize(self, columns: int, rows: int) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +108,8 @@ class _Handover:
     Forwards input, output and window size changes.
     """
 
-    def __init__(self, session: ExecSession, source: int, sink: int, typed: bytes) -> None:
+    def __init__(self, session: TerminalStream, source: int, sink: int, typed: bytes, detach: bytes) -> None:
+        self._detach = detach
         self._session = session
         self._source = source
         self._sink = sink
@@ -147,12 +158,12 @@ class _Handover:
     async def _input(self) -> bool:
         """Forwards typed input to the running shell or command.
 
-        Returns ``True`` when the user presses the detach key (``ctrl+]``) or the terminal closes.
+        Returns ``True`` when the user presses the detach key or the terminal closes.
         """
         loop = asyncio.get_running_loop()
         while data := await self._typed.get():
             self._last = data[-1:]
-            before, detach, _ = data.partition(DETACH_KEY)
+            before, detach, _ = data.partition(self._detach)
             if before:
                 await self._session.write(before)
             if detach:
@@ -195,7 +206,9 @@ class _Handover:
         return HandoverEnd(detached=detached, typing=not detached and self._last not in (b"", *_ENDS))
 
 
-async def hand_over(session: ExecSession, *, source: int = 0, sink: int = 1, typed: bytes = b"") -> HandoverEnd:
+async def hand_over(
+    session: TerminalStream, *, source: int = 0, sink: int = 1, typed: bytes = b"", detach: bytes = DETACH_KEY
+) -> HandoverEnd:
     """Connects the user's terminal to ``session``, such as a shell, until it ends or the user detaches.
 
     ``source`` and ``sink`` are the terminal's input and output file descriptors. ``typed`` is input that was typed
@@ -203,7 +216,7 @@ async def hand_over(session: ExecSession, *, source: int = 0, sink: int = 1, typ
     closed.
     """
     with raw(source):
-        return await _Handover(session, source, sink, typed).run()
+        return await _Handover(session, source, sink, typed, detach).run()
 
 
 def discard_input(source: int = 0) -> None:
@@ -213,7 +226,13 @@ def discard_input(source: int = 0) -> None:
 
 
 async def wait_for_enter(
-    message: str = "", *, source: int = 0, sink: int = 1, any_key: bool = False, typed: bool = False
+    message: str = "",
+    *,
+    source: int = 0,
+    sink: int = 1,
+    any_key: bool = False,
+    typed: bool = False,
+    detach: bytes = DETACH_KEY,
 ) -> None:
     """Prints ``message`` after a shell has ended, and waits for Enter on an empty line.
 
@@ -229,7 +248,7 @@ async def wait_for_enter(
             data = os.read(source, 4096)
         except OSError:
             data = b""
-        if any_key or not data or any(byte in _BACK for byte in data):
+        if any_key or not data or any(byte in _BACK + detach for byte in data):
             back.set()
         for byte in data:
             if byte not in _ENTER:

@@ -21,6 +21,7 @@ class _Title(Struct, frozen=True):
     active: bool = False
     warn: bool = False
     junctions: tuple[tuple[int, str], ...] = ()
+    dimmed: bool = False
 
 
 class TitleRule(CachedWidget):
@@ -49,11 +50,13 @@ class TitleRule(CachedWidget):
         active: bool | None = None,
         warn: bool | None = None,
         junctions: Mapping[int, str] | None = None,
+        dimmed: bool | None = None,
     ) -> None:
         """Updates the title bar, leaving any part passed as ``None`` unchanged.
 
         ``active`` means that its pane has the focus. ``warn`` draws the line in the warning colour, for stale data.
-        ``junctions`` maps columns to junction characters, as in ``{104: "┬"}``.
+        ``junctions`` maps columns to junction characters, as in ``{104: "┬"}``. ``dimmed`` overrides ``active``
+        while another page has the keyboard.
         """
         old = self._title
         title = _Title(
@@ -62,6 +65,7 @@ class TitleRule(CachedWidget):
             old.active if active is None else active,
             old.warn if warn is None else warn,
             old.junctions if junctions is None else tuple(sorted(junctions.items())),
+            old.dimmed if dimmed is None else dimmed,
         )
         if title != self._title:
             self._title = title
@@ -70,11 +74,11 @@ class TitleRule(CachedWidget):
     @property
     def active(self) -> bool:
         """Whether the pane below this title bar has the focus."""
-        return self._title.active
+        return self._title.active and not self._title.dimmed
 
     def render_line(self, y: int) -> Strip:
         title, width = self._title, self.size.width
-        row = rule_line(title.left, title.right, width, title.active, title.warn, dict(title.junctions))
+        row = rule_line(title.left, title.right, width, self.active, title.warn, dict(title.junctions))
         return painter_of(self).strip(row, width)
 
     def on_click(self) -> None:

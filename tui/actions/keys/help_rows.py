@@ -41,9 +41,6 @@ FILTER_EXAMPLES: tuple[tuple[str, str], ...] = (
     ("mem>1g", "sizes in bytes, k, m, g or t"),
 )
 
-#: A shell receives every key. These are not actions, so they are listed here.
-SHELL_KEYS: tuple[tuple[str, str], ...] = (("^]", "detach; ^d ends the shell"),)
-
 #: Readline-style editing keys, which are not actions either.
 TYPING_KEYS: tuple[tuple[str, str], ...] = (
     ("← → home end", "move; hold ctrl for words"),
@@ -66,6 +63,8 @@ SHARED_ROWS: tuple[tuple[tuple[str, ...], str], ...] = (
     (("form.side-down", "form.side-up"), "scroll down, up"),
     (("form.list-down", "form.list-up"), "choose"),
     (("form.find-down", "form.find-up"), "choose"),
+    (("dock.previous", "dock.next"), "previous, next tab"),
+    (("dock.grow", "dock.shrink"), "larger, smaller"),
     (("conflict.down", "conflict.up"), "next, previous"),
     (("reach.story-down", "reach.story-up"), "scroll down, up"),
 )
@@ -109,6 +108,9 @@ def help_groups(
     With ``fold``, related shortcuts such as "page down" and "page up" share one row.
     """
     view = context.location.view
+    dock = HelpGroup(f"Dock, after {keymap.prefix_label}", _rows(keymap.mode_keys.of_view("dock"), context, fold))
+    if view == "dock":
+        return (dock,)
     visible = _unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))
     # A page's own keys come first; for a list, the actions on its rows.
     own = [action for action in visible if action.heading == "Page"] + [a for a in visible if a.heading == "Object"]
@@ -117,7 +119,7 @@ def help_groups(
         groups.append(HelpGroup(name, _rows([action for action in visible if action.heading == name], context, fold)))
     if view not in INPUT_ONLY_VIEWS:
         groups.append(HelpGroup("Filter", tuple(HelpRow(*example) for example in FILTER_EXAMPLES)))
-        groups.append(HelpGroup("Shell", tuple(HelpRow(key, text) for key, text in SHELL_KEYS)))
+        groups.append(dock)
     signs = tuple(HelpRow(SYMBOLS[name][ascii], text, style=style) for name, style, text in LEGEND)
     groups.append(HelpGroup("Symbols", signs))
     return tuple(group for group in groups if group.rows)

@@ -10,8 +10,8 @@ from msgspec import Struct
 
 from backends.model import Kind
 from backends.state.wording import listing
-from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, ModeKeys, is_typed, modes_overlap
-from tui.actions.keys.names import display, normalize_key, parse_key
+from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, PREFIX, ModeKeys, is_typed, modes_overlap
+from tui.actions.keys.names import control_character, display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
@@ -109,6 +109,13 @@ class Keymap:
         self._global_keys = {
             normalize_key(key) for a in self.actions if a.id in GLOBAL_ACTIONS for key in a.keys if not is_typed(key)
         }
+        prefix = self.by_id(PREFIX)
+        self._prefix_key = prefix.keys[0] if prefix is not None and prefix.keys else "ctrl+right_square_bracket"
+        self.prefix, self.prefix_label = control_character(self._prefix_key), display(self._prefix_key)
+        """The character that leaves a shell, and its name. There is one even if its action has no key."""
+
+    def is_prefix(self, key: str) -> bool:
+        return normalize_key(key) == self._prefix_key
 
     def is_global(self, key: str) -> bool:
         """Returns whether ``key`` is a shortcut that works everywhere, even while the user types in a text field."""
@@ -301,6 +308,8 @@ def _mode_key_error(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
     For example, a letter cannot be bound where it would be typed as text.
     """
     for action in actions:
+        if action.id == PREFIX and (len(keys) > 1 or not all(map(control_character, keys))):
+            return "The dock's prefix must be one control key, such as ^g or ^]."
         mode = MODES.get(action.mode)
         if mode is None:
             continue

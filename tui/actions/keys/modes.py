@@ -58,12 +58,15 @@ MODES: Mapping[str, KeyMode] = {
         KeyMode(id="unlock", view="unlock", title="Unlock"),
         KeyMode(id="reach", view="reach", title="SSH settings", overrides_app_keys=True),
         KeyMode(id="reach.form", view="reach", title="Fields"),
+        KeyMode(id="dock", view="dock", title="Dock", typed=False, overlay=True),
     )
 }
 #: Pages that consist only of text input.
 INPUT_ONLY_VIEWS = frozenset({"form", "unlock"})
+#: ID of the action whose key leaves a shell.
+PREFIX = "dock.prefix"
 #: IDs of the actions whose non-printable keys work in every mode.
-GLOBAL_ACTIONS = frozenset({"quit", "cluster.next", "palette", "help"})
+GLOBAL_ACTIONS = frozenset({"quit", "cluster.next", "palette", "help", PREFIX})
 
 #: Editing keys, which cannot be bound in text input.
 EDITING = frozenset({"space", "backspace", "delete", "left", "right", "home", "end"})

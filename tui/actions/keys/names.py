@@ -125,5 +125,14 @@ def display(key: str) -> str:
     return "+".join([*rest, shown])
 
 
+def control_character(key: str) -> str:
+    """Returns the character that a key such as ``ctrl+g`` sends; empty if it is not a control key of its own."""
+    base = normalize_key(key).removeprefix("ctrl+")
+    sign = "@" if base == "space" else _CHARACTERS.get(base, base).upper()
+    # ^h and ^j are what some terminals send for backspace and enter.
+    usable = key.startswith("ctrl+") and len(sign) == 1 and "@" <= sign <= "_" and sign not in "HJ"
+    return chr(ord(sign) - 64) if usable else ""
+
+
 def _is_function(base: str) -> bool:
     return len(base) > 1 and base[0] == "f" and base[1:].isdigit()

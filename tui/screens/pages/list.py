@@ -13,8 +13,9 @@ from backends.api import Interest
 from backends.model import Key, Kind, LinkState
 from tui.actions.line.filter import Filter, available_values, compile_filter
 from tui.bridge import Frame
-from tui.details.events import event_line, newest
+from tui.details.events import event_action, event_line, newest
 from tui.frame import states, titles
+from tui.frame.dock import News
 from tui.frame.layout import Layout, junctions, list_areas
 from tui.locations import Location
 from tui.render import Detail, RenderContext
@@ -36,7 +37,9 @@ from tui.widgets.table import ResourceTable
 #: Seconds before the detail follows the cursor, so that a held arrow key does not render every row it passes.
 FOLLOW_DELAY = 0.03
 #: Lists without an events strip: the events list itself, and lists that events do not concern.
-_WITHOUT_EVENTS = frozenset({"capture", "doctor", "events", "drivers", "files", "forwards", "journal", "names"})
+_WITHOUT_EVENTS = frozenset(
+    {"capture", "doctor", "events", "drivers", "files", "forwards", "journal", "names", "sessions"}
+)
 
 
 class ListPage(Page):
@@ -69,6 +72,7 @@ class ListPage(Page):
         self.shown_key: Key | None = None
         self._command = CommandReader(self, self.show_detail)
         self._following = False
+        self._seen_events = 0
         self._unread: frozenset[str] = frozenset()
         self._acts |= {
             "mark": self.table.mark,
@@ -323,6 +327,13 @@ class ListPage(Page):
         elif self.on_detail and not self.has_detail:
             self.table.focus()
         self.call_after_refresh(self.show_all)
+
+    def news(self) -> News:
+        log = self.ui.cluster.events
+        fresh, self._seen_events = log.after(self._seen_events) if self.spec.id == "events" else (), log.total
+        if any(style == "err" for event in fresh for _, style in event_action(event)):
+            return News.ERROR
+        return News.OUTPUT if fresh else News.NONE
 
     def table_for(self, location: Location) -> TableSpec[Any]:
         """Returns the definition of the table to show at ``location``, such as the table of services."""

@@ -16,10 +16,12 @@ from backends.state.wording import listing
 from tui.bridge import Frame
 from tui.details.machines.access import is_stale
 from tui.details.objects import name_of
+from tui.frame.dock import News
 from tui.locations import Location
 from tui.logs.ansi import strip
 from tui.logs.buffer import LogBuffer
 from tui.logs.feed import LogFeed
+from tui.logs.fields import level
 from tui.logs.outages import Outages
 from tui.logs.render import LogDisplayOptions, column, format_for_file, labels, stamp
 from tui.logs.sources import log_keys, replica, replicas, services_of
@@ -47,6 +49,8 @@ SINCE: tuple[tuple[str, float | None, int | None], ...] = (
     ("last hour", 3600, None),
     ("from the beginning", None, None),
 )
+#: Maximum number of new lines of a hidden log that are searched for errors at a time.
+_NEWS_LINES = 1000
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
@@ -65,6 +69,8 @@ class LogsPage(TextPage):
         self._feeds: dict[Key, LogFeed] = {}
         self._outages: Outages | None = None
         self._due = False
+        self._seen = (0, False)
+        """The number of lines, and whether the log had ended, when ``news`` was last called."""
         self._search_timer: Timer | None = None
         self._times, self._wrap, self._raw = True, True, False
 
@@ -111,6 +117,15 @@ class LogsPage(TextPage):
     def tick(self, now: float) -> bool:
         self._show_status()
         return False
+
+    def news(self) -> News:
+        buffer, (seen, had_ended) = self.buffer, self._seen
+        ended = bool(self._feeds) and all(feed.over for feed in self._feeds.values())
+        self._seen, count = (buffer.received, ended), min(buffer.received - seen, len(buffer), _NEWS_LINES)
+        fresh = (buffer[at] for at in range(len(buffer) - count, len(buffer)))
+        if any(isinstance(line, LogLine) and level(strip(line.text)) == "err" for line in fresh):
+            return News.ERROR
+        return News.ENDED if ended and not had_ended else News.OUTPUT if count > 0 else News.NONE
 
     # The stream
 
@@ -243,7 +258,7 @@ class LogsPage(TextPage):
             self.ui.hint("Search with / first; then F shows only matches.")
             return
         self.buffer.show(only_hits=not self.buffer.only_hits)
-        self.ui.nav.amend(self.current_location)
+        self.ui.cursor_moved()
 
     def _set_since(self, arguments: Sequence[str]) -> None:
         if not arguments:
@@ -261,7 +276,7 @@ class LogsPage(TextPage):
                 return
             since = (f"last {value} {unit if unit != 'm' else 'min'}", float(int(value) * _UNITS[unit]), None)
         self.location = replace(self.location, since=since)
-        self.ui.nav.amend(self.current_location)
+        self.ui.cursor_moved()
         only_hits = self.buffer.only_hits
         self._restart()
         if self.location.filter:
@@ -281,7 +296,7 @@ class LogsPage(TextPage):
     def select_replicas(self, names: frozenset[str]) -> None:
         """Shows only the given replicas, or all if ``names`` is empty."""
         self.location = replace(self.location, replicas=names)
-        self.ui.nav.amend(self.current_location)
+        self.ui.cursor_moved()
         self._paint()
 
     def _hide(self) -> None:

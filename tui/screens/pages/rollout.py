@@ -11,13 +11,14 @@ from backends.api import Interest
 from backends.errors import BackendError
 from backends.model import Key, Snapshot
 from backends.rollouts.recent import rollback_start
-from backends.rollouts.rollout import ReplicaStep, Rollout, rollout
+from backends.rollouts.rollout import Phase, ReplicaStep, Rollout, rollout
 from tui.bridge import Frame
 from tui.details.events import event_line, newest_of
 from tui.details.rollout.rollout import compact_lines, head_lines
 from tui.details.rollout.timeline import timeline
 from tui.frame import titles
 from tui.frame.layout import list_areas
+from tui.frame.dock import News
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
@@ -54,6 +55,7 @@ class RolloutPage(ListPage):
         self._changed_settings: dict[tuple[str, float], tuple[str, ...]] = {}
         """The settings that each update changed, by service ID and start time."""
         self._cursor_placed = False
+        self._seen: tuple[object, ...] = ()
         self._replica: tuple[int, str] | None = None
         """The replica under the cursor, identified by its slot or, for a global service, by its node."""
 
@@ -193,6 +195,15 @@ class RolloutPage(ListPage):
         moved = super().tick(now)
         self._show_summary_and_timeline()
         return moved or self.time.lines != before
+
+    def news(self) -> News:
+        run, seen, self._seen = self.run, self._seen, self._steps()
+        if seen == self._seen:
+            return News.NONE
+        if run is None or run.phase is Phase.DONE:
+            return News.ENDED
+        failed = any(replica.step is ReplicaStep.FAILED for replica in run.replicas)
+        return News.ERROR if failed or run.phase not in (Phase.UPDATING, Phase.STARTING) else News.OUTPUT
 
     def _steps(self) -> tuple[object, ...]:
         run = self.run

@@ -18,6 +18,7 @@ from backends.model import Key
 from backends.state.wording import listing
 from tui.bridge import Frame
 from tui.details.objects import short_name
+from tui.frame.dock import News
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.helper_consent import prepare_node_access
@@ -52,6 +53,7 @@ class CapturePage(ListPage):
         self._frozen: tuple[Packet, ...] | None = None
         """The packets shown while the list is frozen; ``None`` while it updates live."""
         self._paused = self._plain = False
+        self._seen = (0, False)
         self._drawn, self._next, self._opened = -1, 0.0, 0.0
         self._acts |= {
             "capture-pause": self._pause,
@@ -100,6 +102,12 @@ class CapturePage(ListPage):
     def tick(self, now: float) -> bool:
         self._start_capture()
         return super().tick(now)
+
+    def news(self) -> News:
+        total = self.capture.packet_log.total if self.capture is not None else 0
+        ended = bool(self._problem or (self.capture is not None and self.capture.ended))
+        (seen, had_ended), self._seen = self._seen, (total, ended)
+        return News.ENDED if ended and not had_ended else News.OUTPUT if total > seen else News.NONE
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         self._at_newest(lambda: super(CapturePage, self).set_filter(text, edit))
@@ -157,7 +165,10 @@ class CapturePage(ListPage):
         cluster, keys = self.ui.cluster, self._keys
         names = [short_name(cluster.snapshot, key) for key in keys]
         if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1):
-            self.ui.back()
+            self._problem = "The capture was cancelled."
+            self.show_state()
+            if self.ui.nav.location.view == "capture":
+                self.ui.back()
             return
         capture = Capture(cluster, keys, CaptureOptions.parse(self.location.argument.split()[1:])[1], self._changed)
         self._next_file(capture, "", names)

@@ -1,0 +1,43 @@
+"""The ``:sessions`` page, which lists the shells in the docks of all clusters."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from tui.emulation.shell import Shell
+from tui.locations import Location
+from tui.render import RenderContext
+from tui.screens.pages.list import ListPage
+from tui.screens.protocol import PageUi
+from tui.tables.sessions import sessions_table
+
+
+class SessionsUi(PageUi, Protocol):
+    @property
+    def all_shells(self) -> Sequence[Shell]: ...
+
+
+class SessionsPage(ListPage):
+    ui: SessionsUi
+
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, sessions_table(lambda: self.ui.all_shells))
+        self._acts |= {
+            "sessions-open": lambda: self._call("session-open"),
+            "sessions-close": lambda: self._call("session-close"),
+        }
+
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        super().open(location, ctx)
+        self.reload_rows()
+
+    def tick(self, now: float) -> bool:
+        self.reload_rows()
+        return True
+
+    def _call(self, name: str) -> None:
+        shell: Shell | None = self.one_row()
+        if shell is not None:
+            self.ui.call(name, str(shell.id))
+            self.reload_rows()

@@ -1,0 +1,55 @@
+"""The table of the shells in the docks of all clusters."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from backends.model import Key, Kind
+from tui.render import RenderContext
+from tui.tables.cells import name_column, text_column
+from tui.tables.spec import Column, TableSpec
+from tui.text.ago import duration
+from tui.text.span import Line, muted
+from tui.text.symbols import state
+
+if TYPE_CHECKING:
+    from tui.emulation.shell import Shell
+
+
+def _state(shell: Shell, _: RenderContext) -> Line:
+    if shell.end is None:
+        return state("running")
+    if shell.end.code is None:
+        return state("disconnected") if shell.end.problem else state("exited", "ended")
+    return state("failed" if shell.end.code else "exited", f"exited ({shell.end.code})")
+
+
+def _container(shell: Shell, _: RenderContext) -> str:
+    return "(node)" if shell.target.key.kind is Kind.NODE else shell.target.name
+
+
+def sessions_table(shells: Callable[[], Iterable[Shell]]) -> TableSpec[Shell]:
+    return TableSpec(
+        id="sessions",
+        title="Sessions",
+        rows=lambda _, __: shells(),
+        key=lambda shell: Key(Kind.ENGINE, f"shell/{shell.id}"),
+        subject=lambda _: None,
+        affected=lambda _, __, ___: (),
+        columns=(
+            text_column("cluster", "CLUSTER", 13, lambda shell, _: shell.target.cluster, keep=True),
+            text_column("node", "NODE", 12, lambda shell, _: shell.target.node, keep=True),
+            name_column("name", "CONTAINER", 20, _container),
+            Column("idle", "IDLE", 7, lambda shell, _: muted(duration(shell.idle)), lambda s, _: s.idle, keep=True),
+            Column("state", "STATE", 14, _state, lambda shell, _: str(shell.end or ""), keep=True, sort_key="S"),
+            text_column("command", "COMMAND", 0, lambda shell, _: shell.command, "muted", drop_order=1),
+        ),
+        order=("cluster", "name"),
+        fault=lambda shell, _: shell.end is not None and shell.end.code != 0,
+        empty=("No shells in the dock.", "Open a shell on a container or node, then leave it with the dock's key."),
+    )
+
+
+#: The table without shells, for key bindings and help.
+SESSIONS: TableSpec[Shell] = sessions_table(tuple)
