@@ -38,7 +38,17 @@ def _private_uses(path: Path) -> set[str]:
 
 def _textual_source() -> str:
     folder = Path(textual.__file__).parent
-    files = ("app", "screen", "widget", "dom", "message_pump", "driver", "_compositor", "drivers/linux_driver")
+    files = (
+        "app",
+        "screen",
+        "widget",
+        "dom",
+        "message_pump",
+        "driver",
+        "_compositor",
+        "_parser",
+        "drivers/linux_driver",
+    )
     return "".join((folder / f"{name}.py").read_text() for name in files)
 
 

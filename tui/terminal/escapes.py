@@ -19,7 +19,7 @@ META = "bf\x7f"
 #: Characters that may follow ``ESC`` in a sequence (ECMA-48: CSI, SS3, DCS, SOS, ST, OSC, PM, APC), and ``ESC``.
 _SEQUENCES = "\x1b[OPX\\]^_"
 _KEY = re.compile(rf"\x1b(?=[^{re.escape(_SEQUENCES + META)}\t])")
-_BEGIN, _END = "\x1b[200~", "\x1b[201~"
+PASTE_BEGIN, PASTE_END = "\x1b[200~", "\x1b[201~"
 #: Seconds without input after which an unterminated paste is closed; otherwise it would swallow every key.
 PASTE_TIMEOUT = 10.0
 
@@ -43,7 +43,7 @@ class Escapes:
 
     def __init__(self) -> None:
         self._held = ""
-        self._pasting = False
+        self.pasting = False
         self._last_input = 0.0
 
     def feed(self, text: str, now: float) -> list[str | Escape]:
@@ -52,20 +52,20 @@ class Escapes:
         A trailing ``ESC`` is held back, because it may be the start of a sequence such as an arrow key.
         """
         self._last_input = now
-        if not self._held and not self._pasting:
+        if not self._held and not self.pasting:
             text = "".join(_bracket_paste(part) for part in _SEQUENCE.split(text)) if may_be_paste(text) else text
         text, self._held = self._held + text, ""
         pieces: list[str | Escape] = []
         while text:
-            mark = _END if self._pasting else _BEGIN
+            mark = PASTE_END if self.pasting else PASTE_BEGIN
             head, separator, tail = text.partition(mark)
             if not separator:
                 # Either the start of a paste marker or an escape key; further input, or its absence, decides.
                 prefix_length = next((n for n in range(len(mark) - 1, 0, -1) if head.endswith(mark[:n])), 0)
                 head, self._held = head[: len(head) - prefix_length], head[len(head) - prefix_length :]
             piece = head + separator
-            pieces += ([piece] if piece else []) if self._pasting else _split(piece)
-            self._pasting ^= bool(separator)
+            pieces += ([piece] if piece else []) if self.pasting else _split(piece)
+            self.pasting ^= bool(separator)
             text = tail
         return pieces
 
@@ -74,19 +74,24 @@ class Escapes:
 
         For example, a lone ``ESC`` followed by a pause is the Escape key. A long pause also ends an unfinished paste.
         """
-        held, self._held = self._held, ""
-        if held:
-            return [Escape()] if held == "\x1b" and not self._pasting else [held]
-        if self._pasting and now - self._last_input > PASTE_TIMEOUT:
-            self._pasting = False
-            return [_END]
+        if not self.pasting:
+            held = self.release()
+            return [Escape() if held == "\x1b" else held] if held else []
+        if now - self._last_input > PASTE_TIMEOUT:
+            self.pasting = False
+            return [self.release() + PASTE_END]
         return []
+
+    def release(self) -> str:
+        """Removes and returns the input that is being held back."""
+        held, self._held = self._held, ""
+        return held
 
 
 def may_be_paste(text: str) -> bool:
     """Returns whether terminal input may be pasted text: it has a newline or is too long to have been typed."""
     ends = "\r" in text or "\n" in text or len(text) > PASTE_LENGTH
-    return ends and len(text) > 1 and _BEGIN not in text
+    return ends and len(text) > 1 and PASTE_BEGIN not in text
 
 
 def _bracket_paste(text: str) -> str:
@@ -95,7 +100,7 @@ def _bracket_paste(text: str) -> str:
     GNU screen and the Linux console do not mark pastes themselves. A held key (``jjjj``) does not count as a paste.
     """
     pasted = may_be_paste(text) and sum(1 for _ in groupby(text)) > MAX_TYPED
-    return f"{_BEGIN}{text}{_END}" if pasted else text
+    return f"{PASTE_BEGIN}{text}{PASTE_END}" if pasted else text
 
 
 def _split(piece: str) -> list[str | Escape]:

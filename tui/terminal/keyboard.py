@@ -16,11 +16,11 @@ _PASTE_GAP = 0.02
 
 
 class Keyboard:
-    """Reads terminal input as text, replacing invalid UTF-8."""
+    """Reads terminal input as text. Bytes that are not UTF-8 become surrogate escapes."""
 
     def __init__(self, descriptor: int = 0) -> None:
         self._descriptor = descriptor
-        self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
+        self._decode = codecs.getincrementaldecoder("utf-8")("surrogateescape").decode
         self.buffered: deque[str] = deque()
         """Chunks that arrived before anything could handle them."""
 
@@ -30,14 +30,17 @@ class Keyboard:
             if text := self.read():
                 self.buffered.append(text)
 
-    def read(self) -> str:
-        """Returns the input available now, if any. Raises ``OSError`` or ``EOFError`` if the terminal has closed."""
+    def read(self, *, gather: bool = True) -> str:
+        """Returns the input available now, if any. Raises ``OSError`` or ``EOFError`` if the terminal has closed.
+
+        With ``gather``, waits briefly for the rest of what may be a paste.
+        """
         text = ""
         while select.select([self._descriptor], [], [], _PASTE_GAP if text else 0)[0]:
             data = os.read(self._descriptor, _CHUNK)
             if not data and not text:
                 raise EOFError
             text += self._decode(data)
-            if not data or not may_be_paste(text):
+            if not (data and gather and may_be_paste(text)):
                 break
         return text

@@ -62,6 +62,26 @@ class TerminalApp(App[object], inherit_bindings=False):
         if self._driver is not None:
             self._driver.send_message(event)
 
+    def capture_keys(self, prefix: str | None) -> None:
+        """Delivers keys as ``RawKeys`` until the control character ``prefix`` is typed; ``None`` switches that off.
+
+        The prefix and the keys after it arrive as ordinary events, until this is called again. Calls have no effect
+        between the press of the prefix and the start of its handling, so call this after every key.
+        """
+        if isinstance(self._driver, FrameDriver):
+            self._driver.capture_keys(prefix)
+
+    def key_seen(self, event: Event) -> None:
+        """Tells the driver that all keys before ``event`` have been handled."""
+        if isinstance(event, Key) and isinstance(self._driver, FrameDriver):
+            self._driver.capture.seen(event)
+
+    async def on_event(self, event: Event) -> None:
+        # A ``SteadyScreen`` reports keys itself, because earlier ones may still be in its queue.
+        if isinstance(event, Key) and self.screen_stack and not isinstance(self.screen, SteadyScreen):
+            self.key_seen(event)
+        await super().on_event(event)
+
     def handle_error(self, error: Exception) -> None:
         """Called with an unhandled error, on which Textual would end the app."""
         raise NotImplementedError
@@ -81,6 +101,11 @@ class SteadyScreen(Screen[None]):
     def __init__(self) -> None:
         super().__init__()
         self._compositor = SteadyCompositor()
+
+    async def on_event(self, event: Event) -> None:
+        if isinstance(event, Key) and isinstance(self.app, TerminalApp):
+            self.app.key_seen(event)
+        await super().on_event(event)
 
 
 async def wait_until_mounted(widget: Widget) -> None:

@@ -20,6 +20,7 @@ from tui.terminal.busy import BusyIndicator
 from tui.terminal.memory import ScreenMemory
 from tui.textual_internals.handover_driver import HandoverDriver
 from tui.textual_internals.painting import is_painted, paint_row
+from tui.textual_internals.raw_keys import RawKeys
 
 _ALTERNATE, _PRIMARY = "\x1b[?1049h", "\x1b[?1049l"
 #: Synchronized output: wraps a frame so that terminals show it atomically.
@@ -35,7 +36,7 @@ _MAX_IN_FLIGHT = 1.0
 _BACKLOG_POLL = 0.02
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
 #: Pointer shape, clipboard, bell and modes: sequences that do not change any cell.
-_HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
+_HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>", "\x1b[<")
 
 
 class FrameDriver(HandoverDriver):
@@ -88,7 +89,7 @@ class FrameDriver(HandoverDriver):
         This override is faster than Textual's version, which creates a task and two futures per message. It also
         reports key presses and pastes to the busy indicator. The indicator appears if the app is slow to handle them.
         """
-        if isinstance(message, (Key, Paste)) and not self.held:
+        if isinstance(message, (Key, Paste)) and not (self.held or isinstance(message, RawKeys)):
             self._working.on_key()
             self._loop.call_soon_threadsafe(self._post_input, message)
         else:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
-import logging
 import os
 import select
 import signal
@@ -20,22 +19,22 @@ from collections.abc import Callable
 from io import TextIOWrapper
 from typing import TYPE_CHECKING, Any, cast
 
-from textual import events
-from textual._xterm_parser import XTermParser
+from textual import constants
 from textual.drivers.linux_driver import LinuxDriver
 
-from tui.terminal.escapes import Escape, Escapes
 from tui.terminal.keyboard import Keyboard
 from tui.terminal.pipes import write_all
+from tui.textual_internals.raw_keys import InputDecoder, KeyCapture
 
 if TYPE_CHECKING:
     from textual.app import App
 
-_log = logging.getLogger(__name__)
 #: Signals that terminate the program. The exit code is 128 plus the signal number, as in shells.
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 #: Seconds without input after which a lone ESC byte is the escape key, and the longest wait for input.
 _ESCAPE_DELAY, _LONGEST_WAIT = 0.04, 1.0
+#: Pushes "no enhancements" on the terminal's stack of kitty keyboard modes, and pops it.
+_LEGACY_KEYS, _PREVIOUS_KEYS = "\x1b[>0u", "\x1b[<u"
 
 
 class _TerminalWriter:
@@ -85,6 +84,8 @@ class HandoverDriver(LinuxDriver):
     _stop_requested = False
     """Whether a SIGTSTP is waiting for the event loop."""
     _finishing: asyncio.Task[None] | None = None
+    _legacy_keys = False
+    """Whether the kitty keyboard protocol is to be off whenever the app has the terminal."""
 
     def __init__(
         self, app: App[object], *, debug: bool = False, mouse: bool = True, size: tuple[int, int] | None = None
@@ -92,6 +93,7 @@ class HandoverDriver(LinuxDriver):
         super().__init__(app, debug=debug, mouse=mouse, size=size)
         self._loop = asyncio.get_running_loop()
         self.keyboard = Keyboard(self.fileno)
+        self.capture = KeyCapture()
         self._stop, self._stopped = socket.socketpair()
         """Writing a byte to this pair stops the input thread immediately."""
         # Not stderr, which may be redirected to a file.
@@ -101,6 +103,19 @@ class HandoverDriver(LinuxDriver):
         """Writes ``data``, or drops it while a shell has the terminal. The screen is repainted when the app resumes."""
         if not self._handed_over:
             super().write(data)
+
+    def capture_keys(self, prefix: str | None) -> None:
+        """Switches raw mode on or off, and the kitty keyboard protocol off or on.
+
+        That protocol leaves out what a key means in the user's layout: alt+< is reported as alt+shift+comma, and ^c on
+        a Cyrillic layout as ctrl with a Cyrillic letter.
+        """
+        self.capture.request(prefix)
+        legacy = prefix is not None and not constants.DISABLE_KITTY_KEY
+        if legacy != self._legacy_keys:
+            self._legacy_keys = legacy
+            if self._has_terminal():
+                self.write(_LEGACY_KEYS if legacy else _PREVIOUS_KEYS)
 
     def set_original_modes(self, attributes: list[Any] | None) -> None:
         """Sets the ``termios`` attributes that are restored when the terminal is released."""
@@ -112,11 +127,18 @@ class HandoverDriver(LinuxDriver):
     def start_application_mode(self) -> None:
         """Takes over the terminal and installs signal handlers for a clean shutdown."""
         super().start_application_mode()  # type: ignore[no-untyped-call]
+        if self._legacy_keys:
+            self.write(_LEGACY_KEYS)
         for number in SIGNALS:
             # An ignored signal, as under nohup, stays ignored.
             if signal.getsignal(number) is not signal.SIG_IGN:
                 with contextlib.suppress(RuntimeError, ValueError):
                     self._loop.add_signal_handler(number, self._shut_down, 128 + number)
+
+    def stop_application_mode(self) -> None:
+        if self._legacy_keys:
+            self.write(_PREVIOUS_KEYS)
+        super().stop_application_mode()
 
     def disable_input(self) -> None:
         """Stops reading terminal input.
@@ -211,34 +233,27 @@ class HandoverDriver(LinuxDriver):
 
     def run_input_thread(self) -> None:
         """Reads terminal input and posts it to the app as events, until input is disabled or the terminal closes."""
-        parser, escapes = XTermParser(self._debug), Escapes()
+        decoder = InputDecoder(self.capture, self.process_message)
         buffered, wait, ended = self.keyboard.buffered, _ESCAPE_DELAY, False
         while not ended:
+            timeout = wait if decoder.deadline is None else min(wait, max(0.0, decoder.deadline - time.monotonic()))
             try:
                 # Input that has already arrived when stopping is read too.
                 stopped = self._stopped.fileno()
-                ended = stopped in select.select([self.fileno, stopped], [], [], 0 if buffered else wait)[0]
-                text = buffered.popleft() if buffered else self.keyboard.read()
-                wait = _ESCAPE_DELAY if text else min(2 * wait, _LONGEST_WAIT)
-                if not text and not ended:
-                    self.input_paused()
-                now = time.monotonic()
-                for piece in escapes.feed(text, now) if text else escapes.tick(now):
-                    if isinstance(piece, Escape):
-                        self.process_message(events.Key("escape", "\x1b"))
-                        wait = _ESCAPE_DELAY  # it only now became a key, so the next pause counts from here
-                        continue
-                    for event in parser.feed(piece):
-                        self.process_message(event)
-                for event in parser.tick():
-                    self.process_message(event)
+                ended = stopped in select.select([self.fileno, stopped], [], [], 0 if buffered else timeout)[0]
+                text = buffered.popleft() if buffered else self.keyboard.read(gather=not self.capture.on)
             except (OSError, EOFError):
                 self._on_terminal_closed()
                 return
-            except Exception:
-                # The parser failed on a sequence: continue with a fresh one.
-                _log.exception("cannot parse terminal input")
-                parser, escapes = XTermParser(self._debug), Escapes()
+            if text:
+                decoder.feed(text, time.monotonic())
+                wait = _ESCAPE_DELAY
+                continue
+            if not ended and timeout == wait:
+                self.input_paused()
+            # If an ESC only now becomes a key, the next pause counts from here.
+            wait = _ESCAPE_DELAY if decoder.tick(time.monotonic()) else min(2 * wait, _LONGEST_WAIT)
+        decoder.flush()
 
     def input_paused(self) -> None:
         """Hook called on the input thread after ``_ESCAPE_DELAY`` seconds or more without input."""

@@ -7,15 +7,11 @@ import contextlib
 from collections.abc import Callable
 
 from textual import events
-from textual._ansi_sequences import ANSI_SEQUENCES_KEYS
 
-#: Sequences that terminals send for non-character keys.
-_KEY_SEQUENCES = {
-    keys[0].value: sent
-    for sent, keys in reversed(list(ANSI_SEQUENCES_KEYS.items()))
-    if isinstance(keys, tuple) and len(keys) == 1
-}
-_KEY_SEQUENCES |= {"enter": "\r", "backspace": "\x7f"}
+from tui.emulation.keys import encode_key, encode_paste, encode_raw
+from tui.emulation.modes import Modes
+from tui.textual_internals.raw_keys import RawKeys
+
 #: Sentinel key, posted after all keys that were typed before the handover.
 _END = "<end of what was typed>"
 #: Seconds to wait for the sentinel.
@@ -28,24 +24,26 @@ class TypedAhead:
     def __init__(self) -> None:
         self.active = False
         """Whether keys are being buffered."""
-        self._text: list[str] = []
+        self._typed = bytearray()
         self._ended = asyncio.Event()
 
     def start(self) -> None:
         self.active = True
-        self._text.clear()
+        self._typed.clear()
         self._ended.clear()
 
     def key(self, event: events.Key) -> None:
-        """Buffers a key press as the characters that a terminal would send for it."""
+        """Buffers a key press as the bytes that a terminal would send for it."""
         if event.key == _END:
             self._ended.set()
+        elif isinstance(event, RawKeys):
+            self._typed += encode_raw(event.text, Modes())
         else:
-            self._text.append(event.character or _KEY_SEQUENCES.get(event.key, ""))
+            self._typed += encode_key(event.key, event.character, Modes())
 
     def paste(self, text: str) -> None:
         """Buffers pasted text, converting line endings to the carriage returns that a terminal would send."""
-        self._text.append(text.replace("\r\n", "\r").replace("\n", "\r"))
+        self._typed += encode_paste(text, Modes())
 
     async def drain(self, post: Callable[[events.Key], None]) -> bytes:
         """Stops buffering and returns the keys typed while the shell was opening.
@@ -56,11 +54,11 @@ class TypedAhead:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_TIMEOUT):
                 await self._ended.wait()
-        return self.end().encode()
+        return self.end()
 
-    def end(self) -> str:
-        """Stops buffering and returns the buffered text."""
+    def end(self) -> bytes:
+        """Stops buffering and returns the buffered bytes."""
         self.active = False
-        text = "".join(self._text)
-        self._text.clear()
-        return text
+        typed = bytes(self._typed)
+        self._typed.clear()
+        return typed

@@ -64,6 +64,13 @@ def test_unterminated_paste_times_out() -> None:
     assert escapes.feed("\x1b6", 201.0) == [ESC, "6"]
 
 
+def test_pause_inside_the_end_marker_does_not_prolong_the_paste() -> None:
+    escapes = Escapes()
+    assert escapes.feed("\x1b[200~a\x1b[2", 0.0) == ["\x1b[200~", "a"]
+    assert escapes.tick(1.0) == []
+    assert escapes.feed("01~\x1b6", 2.0) == ["\x1b[201~", ESC, "6"]
+
+
 @given(st.text(alphabet="\x1b[~2016ab:\r\t"))
 def test_nothing_is_lost(text: str) -> None:
     marks = re.compile("\x1b\\[20[01]~")
