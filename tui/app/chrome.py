@@ -109,7 +109,7 @@ class Chrome:
     def footer(self) -> None:
         """Draws the footer: the ``:`` command line if it is open, otherwise the key hints of whatever has the focus."""
         workspace = self._app.workspace
-        self._app.capture_keys(workspace.keymap.prefix if workspace.shell_with_keys is not None else None)
+        self._app.main.update_raw_keys()
         if workspace.has_dock and not workspace.overlay_takes_keys and not workspace.filter_input.active:
             if (keys := workspace.dock.footer(workspace.size.width)) is not None:
                 self.footer_bar.show([BarItem(keys)], base="on_surf")

@@ -126,7 +126,12 @@ class MainScreen(SteadyScreen):
             await wait_until_mounted(self.workspace.page)
         await super().on_event(event)
         if typed:
+            self.update_raw_keys()
             paint_now(self)
+
+    def update_raw_keys(self) -> None:
+        """Has the terminal's input delivered unparsed while a shell has the keyboard."""
+        self.dnet.capture_keys(self.keymap.prefix if self.workspace.shell_with_keys is not None else None)
 
     def on_key(self, event: events.Key) -> None:
         """Routes a key to the open prompt, dialog, input or page, or else to the keymap."""

@@ -207,7 +207,7 @@ async def _open(
     shell.start(session, target, command)
     if docked and shell.emulator is not None:
         workspace.hint("")
-        shell.send(workspace.typed_ahead.end().partition(workspace.keymap.prefix)[0].encode())
+        shell.send(workspace.typed_ahead.end().partition(workspace.keymap.prefix.encode())[0])
         workspace.dock.enter(workspace.dock.add_shell(shell, shell.emulator))
         return
     if docked:

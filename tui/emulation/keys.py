@@ -71,15 +71,6 @@ def encode_paste(text: str, modes: Modes) -> bytes:
     return _encode(text)
 
 
-def prefix_character(key: str) -> str:
-    """Returns the control character that a key sends, or an empty string if it sends anything else.
-
-    ``ESC`` does not count, because it also starts the sequences of other keys.
-    """
-    sent = encode_key(key, None, Modes()).decode()
-    return sent if len(sent) == 1 and not sent.isprintable() and sent.isascii() and sent != "\x1b" else ""
-
-
 def _character(name: str, bits: int) -> str:
     """Returns the character that a key produces with the shift and ctrl modifiers in ``bits``."""
     if bits & _META:

@@ -64,7 +64,7 @@ class Skeleton:
         """Leaves the alternate screen and restores the terminal settings. Idempotent."""
         if self._shown:
             # Also reset every mode that Textual may have enabled, in case it crashed.
-            write("\x1b[<u\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l\x1b[?2004l\x1b[?2048l")
+            write("\x1b[<2u\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l\x1b[?2004l\x1b[?2048l")
             write("\x1b[?7h\x1b[0m\x1b[?1049l\x1b[?25h")
             self._shown = False
         if self.attributes is not None:

@@ -8,7 +8,7 @@ import pytest
 from textual._keyboard_protocol import FUNCTIONAL_KEYS, MODIFIER_FUNCTIONAL_KEYS
 from textual._xterm_parser import XTermParser
 
-from tui.emulation.keys import encode_key, encode_paste, encode_raw, prefix_character
+from tui.emulation.keys import encode_key, encode_paste, encode_raw
 from tui.emulation.modes import Modes
 
 APPLICATION, BRACKETED = Modes(application_cursor=True), Modes(bracketed_paste=True)
@@ -88,9 +88,3 @@ def test_paste() -> None:
 def test_paste_cannot_end_its_bracket(text: str) -> None:
     inside = encode_paste(text, BRACKETED).decode().removesuffix("\x1b[201~")
     assert [end for end in ("\x1b[201~", "\x9b201~", "\x03") if end in inside] == []
-
-
-def test_prefix_character() -> None:
-    keys = ("ctrl+right_square_bracket", "ctrl+a", "ctrl+space", "ctrl+backslash")
-    assert [prefix_character(key) for key in keys] == ["\x1d", "\x01", "\x00", "\x1c"]
-    assert {prefix_character(key) for key in ("a", "f1", "escape", "alt+ctrl+a", "ctrl+1", "", "nonsense")} == {""}

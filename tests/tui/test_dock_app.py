@@ -1,0 +1,270 @@
+"""The dock in the app, on the simulated engine: its tabs, its focus, and where keys go."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator
+
+import pytest
+from textual import events
+
+from backends.engine.exec import HijackedExec
+from tests.tui.stage import SlowTypingClock, screen_text
+from tests.tui.test_changing_app import Stage, stage
+from tui.app.dock import Focus
+from tui.frame.dock import News
+from tui.screens.yes_no import YesNo
+
+PREFIX = "ctrl+right_square_bracket"
+
+
+@contextlib.asynccontextmanager
+async def docked(size=(120, 40), **options) -> AsyncIterator[Stage]:
+    """The app with the setting ``dock = true``."""
+    async with stage(**options) as s:
+        s.app.session_factory.dock = True
+        s.app.main.input_guard.clock = SlowTypingClock()
+        await s.pilot.resize_terminal(*size)
+        yield s
+
+
+async def open_shell(s: Stage, service: str = "webapp1") -> None:
+    count = len(s.app.workspace.shells)
+    await s.line(f"exec {service}")
+    await s.until(lambda: len(s.app.workspace.shells) > count and s.app.workspace.shells[-1].received > 0, "a prompt")
+    await s.see("IN SHELL")
+
+
+async def run(s: Stage, command: str) -> None:
+    await s.pilot.press(*command, "enter")
+
+
+def record_input(monkeypatch: pytest.MonkeyPatch) -> bytearray:
+    """Collects what is written to shells, instead of sending it."""
+    written = bytearray()
+
+    async def write(self: HijackedExec, data: bytes) -> None:
+        written.extend(data)
+
+    monkeypatch.setattr(HijackedExec, "write", write)
+    return written
+
+
+async def test_every_key_but_the_prefix_goes_to_the_shell(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with docked() as s:
+        await open_shell(s)
+        written = record_input(monkeypatch)
+        # WHEN keys of the app are pressed
+        await s.pilot.press("ctrl+c", "ctrl+d", "ctrl+q", "ctrl+p", "escape", "f6", "f9", "colon", "tab")
+        s.app.post_message(events.Paste("a\nb"))
+        # THEN the shell gets them all, and the app none
+        await s.until(lambda: written == b"\x03\x04\x11\x10\x1b\x1b[17~\x1b[20~:\ta\rb", "the keys")
+        assert s.app.workspace.shell_with_keys is not None
+        # AND the prefix is sent only on request
+        written.clear()
+        await s.pilot.press(PREFIX, "right_square_bracket", PREFIX, PREFIX, "j")
+        await s.until(lambda: written == b"\x1d", "the prefix")
+        assert s.app.workspace.dock.focus is Focus.PAGE
+
+
+async def test_focus_shows_without_colour() -> None:
+    def heavy_rules() -> list[str]:
+        return [row for row in screen_text(s.app).splitlines() if row.startswith("━━")]
+
+    async with docked((80, 24), mark="production") as s:
+        await open_shell(s)
+        await s.see("^] leaves ━━")
+        (rule,) = heavy_rules()
+        assert "PRODUCTION" in rule
+        await s.pilot.press(PREFIX, "escape")
+        await s.gone("IN SHELL")
+        (rule,) = heavy_rules()
+        assert "Services" in rule
+
+
+async def test_shell_keeps_its_state_while_the_user_is_elsewhere() -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await run(s, "export A=kept")
+        await s.pilot.press(PREFIX, "h")
+        await s.line("scale webapp1=5")
+        await s.see("webapp1 scaled from 3 to 5")
+        await s.pilot.press("2", PREFIX)
+        await run(s, "echo was $A")
+        await s.see("was kept")
+
+
+async def test_program_sees_the_size_of_its_pane() -> None:
+    async with docked((80, 24)) as s:
+        await open_shell(s)
+        for keys, size in (((), "10 80"), ((PREFIX, "f"), "19 80"), ((PREFIX, "f", PREFIX, "minus", "enter"), "7 80")):
+            await s.pilot.press(*keys)
+            await s.see("80×" + size.split()[0])
+            await s.until(lambda: not s.app.workspace.shells[0]._resized.is_set(), "the resize")
+            await s.pilot.pause(0.05)
+            await run(s, "stty size")
+            await s.see(f"\n{size}\n")
+
+
+async def test_keys_at_an_ended_shell_go_nowhere() -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await run(s, "echo before; exit 3")
+        await s.see("exited with code 3")
+        # WHEN the user types on THEN nothing happens
+        await s.pilot.press("ctrl+d", "y", "enter", "escape", "2", "ctrl+q")
+        assert "SHELL ENDED" in screen_text(s.app)
+        assert (s.app.workspace.nav.location.view, s.outcomes) == ("services", [])
+        # AND a new shell continues below the old output
+        await s.pilot.press(PREFIX, "x")
+        await s.see("IN SHELL")
+        await run(s, "echo af''ter")
+        await s.see("\nafter")
+        assert "\nbefore" in screen_text(s.app)
+        assert len(s.app.workspace.dock.tabs) == 1
+
+
+async def test_questions_wait_while_a_shell_has_the_keyboard() -> None:
+    async with docked() as s:
+        await open_shell(s)
+        workspace, answers = s.app.workspace, []
+        workspace.open_dialog(YesNo(workspace, "Remove it?", (), "remove", answers.append))
+        await run(s, "echo y''es")
+        await s.see("\nyes")
+        assert (answers, len(workspace.prompts.deferred)) == ([], 1)
+
+
+async def test_closing_and_quitting_ask_about_a_running_shell() -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await s.pilot.press(PREFIX, "ctrl+q")
+        await s.see("will be ended")
+        await s.pilot.press("n", PREFIX, PREFIX, "w")
+        await s.see("Close the shell in webapp1.")
+        await s.pilot.press("y")
+        await s.until(lambda: not s.app.workspace.shells and not s.app.workspace.has_dock, "the end of the dock")
+        await s.gone("dock")
+        assert s.app.workspace.page is s.app.workspace.pages.page
+
+
+async def test_sessions_list_leads_to_each_shell() -> None:
+    async with docked((80, 24)) as s:
+        await open_shell(s)
+        await run(s, "exit 7")
+        await s.see("SHELL ENDED")
+        await s.pilot.press(PREFIX, "escape")
+        await open_shell(s)
+        await s.pilot.press(PREFIX, "l")
+        await s.see("exited (7)")
+        rows = [row.split() for row in screen_text(s.app).splitlines() if row[1:].lstrip().startswith("lab ")]
+        assert [(row[-5:-3] and "webapp1" in " ".join(row)) for row in rows] == [True, True]
+        await s.pilot.press("slash", *"running", "enter", "enter")
+        await s.see("IN SHELL")
+
+
+async def test_scrollback_is_searched_and_copied() -> None:
+    async with docked((80, 24)) as s:
+        await open_shell(s)
+        await run(s, "echo nee''dle; env; env; env")
+        await s.until(lambda: "needle" in s.app.workspace.page.text() and "needle" not in screen_text(s.app), "output")
+        await s.pilot.press(PREFIX, "slash", *"needle", "enter")
+        await s.see("\nneedle")
+        await s.pilot.press("c")
+        assert "needle" in s.app.clipboard
+        await s.pilot.press("escape")
+        await s.see("IN SHELL")
+        await s.gone("needle")
+
+
+async def test_log_follows_the_cursor_until_it_is_pinned() -> None:
+    async with stage() as s:
+        workspace = s.app.workspace
+        await s.pilot.press("underscore")
+        (tab,) = workspace.dock.tabs
+        first = tab.page.targets
+        await s.pilot.press("down")
+        await s.until(lambda: first != tab.page.targets == workspace.pages.page.targets, "the next log")
+        pinned = tab.page.targets
+        await s.pilot.press(PREFIX, PREFIX, "p", "escape", "down")
+        await s.pilot.pause(0.4)
+        assert pinned == tab.page.targets != workspace.pages.page.targets
+
+
+async def test_full_size_page_moves_to_the_dock_and_keeps_running() -> None:
+    async with stage() as s:
+        workspace = s.app.workspace
+        await s.line("logs webapp1")
+        await s.see("following")
+        page = workspace.page
+        buffer = page.buffer
+        await s.pilot.press("underscore")
+        await s.see("[1 logs webapp1]")
+        assert (workspace.location.view, workspace.dock.current.page, page.buffer) == ("services", page, buffer)
+        # AND its keys act on it, not on the list
+        await s.pilot.press(PREFIX, "slash", *"GET", "enter")
+        assert (page.location.filter, workspace.pages.location.filter) == ("GET", "")
+        # AND another log opens at full size
+        await s.pilot.press("escape", "escape", "l")
+        await s.until(lambda: workspace.location.view == "logs" and workspace.page is not page, "a second log")
+
+
+async def test_hidden_tabs_are_marked() -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await s.pilot.press(PREFIX, "e", PREFIX, "escape")
+        dock = s.app.workspace.dock
+        (shell,), (terminal, event_list) = s.app.workspace.shells, dock.tabs
+        for command, news in ((b"pwd\r", News.OUTPUT), (b"exit 1\r", News.ERROR)):
+            shell.send(command)
+            await s.until(lambda: terminal.news is news, news.name)  # noqa: B023
+        await s.pilot.press(PREFIX, PREFIX, "left", "escape")
+        assert terminal.news is News.NONE
+        await s.line("scale webapp1=4")
+        await s.until(lambda: event_list.news is not News.NONE, "new events")
+
+
+async def test_mouse_focuses_resizes_zooms_and_closes() -> None:
+    async with docked((160, 48)) as s:
+        await open_shell(s)
+        await s.pilot.press(PREFIX, "e")
+        workspace, dock = s.app.workspace, s.app.workspace.dock
+        await s.until(lambda: len(dock.visible) == 2 and dock.tabs[1].page.ready, "two panes")
+
+        async def click(x: int, y: int) -> None:
+            for kind in (events.MouseDown, events.MouseUp):
+                s.app.post_message(kind(None, x, y, 0, 0, 1, False, False, False))
+            await s.pilot.pause()
+
+        async def click_on(text: str) -> None:
+            await s.see(text)
+            y = dock.strip.region.y
+            await click(screen_text(s.app).splitlines()[y].index(text), y)
+
+        await click(10, 40)
+        assert workspace.shell_with_keys is dock.tabs[0].page
+        await click(10, 5)
+        assert dock.focus is Focus.PAGE
+        await click_on("2 events")
+        assert workspace.location.view == "events"
+        y = dock.strip.region.y
+        for kind, row in ((events.MouseDown, y), (events.MouseMove, 12), (events.MouseUp, 12)):
+            s.app.post_message(kind(None, 90, row, 0, 0, 1, False, False, False))
+            await s.pilot.pause()
+        await s.until(lambda: dock.strip.region.y == 12, "the larger dock")
+        await click_on("zoom")
+        await s.gone("━━ Services")
+        await s.until(lambda: dock.strip.region.y == 2, "the zoomed pane")
+        await click_on("close")
+        await s.until(lambda: len(dock.tabs) == 1, "one tab")
+
+
+@pytest.mark.parametrize("size", [(20, 5), (40, 10), (80, 12), (200, 60)])
+async def test_shell_is_usable_at_any_size(size: tuple[int, int]) -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await s.pilot.resize_terminal(*size)
+        await s.pilot.press(PREFIX, "v", "s", "plus", "enter")
+        await run(s, "echo f''ine")
+        await s.until(lambda: "fine" in s.app.workspace.page.text(), "the output")
+        await s.pilot.press(PREFIX, "escape")
+        await s.see("Services")
