@@ -31,6 +31,11 @@ class _AsciiTable(dict[int, str]):
 _TO_ASCII = _AsciiTable()
 
 
+def to_ascii(text: str) -> str:
+    """Replaces each non-ASCII character by ASCII text of the same width."""
+    return text.translate(_TO_ASCII)
+
+
 def exact_line(row: Line, cells: int, base: str, edge: Span | None, ascii: bool) -> list[Span]:
     """Returns a styled line without control characters, truncated or padded to a width of exactly ``cells``.
 
@@ -41,7 +46,7 @@ def exact_line(row: Line, cells: int, base: str, edge: Span | None, ascii: bool)
     if room < 0:
         row, room, edge = (), cells, None
     return [
-        (text.translate(_TO_ASCII) if ascii else text, f"{base} {style}" if style else base)
+        (to_ascii(text) if ascii else text, f"{base} {style}" if style else base)
         for text, style in (*fit(row, room), edge or ("", ""))
         if text
     ]

@@ -1,0 +1,90 @@
+"""The compact form of a terminal row, and its conversion to cells and plain text.
+
+A row is a string: text with SGR sequences that each start from the default pen, without trailing blanks, and followed
+by a newline if it continues on the next row. It takes a twentieth of the memory of avt's cells.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from tui.text.clean import REPLACEMENT, clean, is_simple
+
+if TYPE_CHECKING:
+    from avt import Line
+
+WRAPS = "\n"
+_DEFAULT_PEN = "\x1b[0m"
+_SGR = re.compile(r"\x1b\[([0-9;:]*)m")
+_RUST_ESCAPE = re.compile(r"\\(?:u\{(\w+)\}|(.))")
+
+
+def row_of(line: Line) -> str:
+    """Converts a line of avt. Reads its ``repr``, which is twenty times as fast as reading its cells."""
+    row = repr(line)[6:-2]
+    if "\\\\" not in row:
+        row = row.replace("\\u{1b}", "\x1b")
+    if "\\" in row:
+        row = _RUST_ESCAPE.sub(lambda match: match[2] or chr(int(match[1], 16)), row)
+    row = row.removeprefix(_DEFAULT_PEN)
+    # The mark of a wrapped line can also be part of the text.
+    if row.endswith("⏎") and row.count("⏎") > line.text.count("⏎"):
+        return row[:-1] + WRAPS
+    last = row.rfind("\x1b")
+    if last < 0 or row.startswith(_DEFAULT_PEN, last):
+        # Only spaces are padding, but ``rstrip`` is much faster without an argument.
+        return row.rstrip().removesuffix(_DEFAULT_PEN)
+    return row
+
+
+@lru_cache(maxsize=8192)
+def cell_width(char: str) -> int:
+    """Returns the number of cells that the emulator gives to a printable character."""
+    if unicodedata.category(char) in ("Mn", "Me", "Cf") and char != "\xad":
+        return 0
+    from avt import Vt
+
+    probe = Vt(4, 1, 0)
+    probe.feed(char)
+    return probe.cursor.col
+
+
+@lru_cache(maxsize=8192)
+def _safe(char: str) -> str:
+    if unicodedata.category(char) == "Zs":
+        return " " * cell_width(char)
+    if clean("a" + char).endswith((REPLACEMENT, "↵")) and char != "↵":
+        return REPLACEMENT.ljust(cell_width(char))
+    return char
+
+
+def printable(text: str) -> str:
+    """Replaces the characters of a row's text that are unsafe to print, keeping all others in their cells."""
+    return text if is_simple(text) else "".join(map(_safe, text))
+
+
+def plain(row: str) -> str:
+    """Returns the text of a row, safe to print. Trailing blanks are kept only if the row wraps."""
+    text = printable(_SGR.sub("", row).removesuffix(WRAPS))
+    return text if row.endswith(WRAPS) else text.rstrip()
+
+
+def cells(row: str) -> tuple[list[str], list[str]]:
+    """Returns the text and the SGR parameters of each cell. The second cell of a wide character has no text."""
+    texts: list[str] = []
+    pens: list[str] = []
+    parts = ["0", *_SGR.split(row.removesuffix(WRAPS))]
+    for pen, text in zip(parts[::2], parts[1::2], strict=True):
+        if is_simple(text):
+            texts += text
+        else:
+            for char in printable(text):
+                if width := cell_width(char):
+                    texts += (char, "")[:width]
+                elif texts:
+                    texts[-1 if texts[-1] else -2] += char
+        pens += [pen] * (len(texts) - len(pens))
+    return texts, pens

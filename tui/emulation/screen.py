@@ -1,0 +1,204 @@
+"""The cells of a terminal: avt, with scrollback, combining characters and recovery from its panics."""
+
+from __future__ import annotations
+
+import os
+import re
+import unicodedata
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+
+from avt import Line, Vt
+
+from tui.emulation.rows import WRAPS, cell_width, printable, row_of
+from tui.emulation.scrollback import Scrollback
+from tui.text.clean import MAX_MARKS
+
+#: avt gives a combining mark a cell of its own. So a character with marks is replaced by a code point of the same
+#: width that no text uses, counted from these.
+_PLACEHOLDERS = {1: 0x10E000, 2: 0x3E000}
+_MAX_CLUSTERS = 4096
+_ALTERNATE = "\x9b?1047h"
+#: The state that avt's dump assumes, apart from an empty screen.
+_DEFAULTS = "\x1b[m\x1b[?6l\x1b[?7h"
+_BLANK = _DEFAULTS + "\x1b[r\x1b[4l\x1b(B\x0f\x1b[?25h\x1b[H\x1b[2J\x1b7"
+#: How a dump ends if the pen, the margins, the character set and the modes that affect printing are the defaults.
+_ORDINARY = re.compile(r"\x1b\[m\x9b\d+;\d+H\x1b\[0m(\x9b\?25l)?(\x9b\?1h)?\Z")
+_DUMPED = re.compile(r"(\x1b\[[0-9;:?]*[@-~]|\x1b[()]?.|\r\n|[\x0e\x0f])")
+_REPEAT = re.compile(r"(.)\x1b\[(\d+)b")
+
+
+@contextmanager
+def _without_stderr() -> Iterator[None]:
+    """Discards what is written to file descriptor 2, where Rust reports a panic before Python can catch it."""
+    with ExitStack() as undo:
+        with suppress(OSError):
+            saved = os.dup(2)
+            undo.callback(os.close, saved)
+            null = os.open(os.devnull, os.O_WRONLY)
+            undo.callback(os.close, null)
+            os.dup2(null, 2)
+            undo.callback(os.dup2, saved, 2)
+        yield
+
+
+class Screen:
+    """Wraps avt's terminal. Methods that change it must be called within ``guarded``."""
+
+    def __init__(self, columns: int, rows: int) -> None:
+        self.size = columns, rows
+        self.alternate = False
+        self.scrollback = Scrollback()
+        self.cursor = (0, 0, True)
+        """Column, row and visibility after the last ``guarded`` block."""
+        self.panics = 0
+        self._vt = Vt(columns, rows, 0)
+        self._lines = self._vt.view()
+        self._rows: dict[int, str] = {}
+        self._changed: set[int] = set()
+        self._clusters: dict[int, str] = {}
+        self._placeholders: dict[str, str] = {}
+
+    @contextmanager
+    def guarded(self) -> Iterator[None]:
+        """Records the screen after the block. If avt panics, ends the block and returns to the last such screen."""
+        with _without_stderr():
+            try:
+                yield
+                self._record()
+            except BaseException as error:
+                if type(error).__name__ != "PanicException":  # the class cannot be imported
+                    raise
+                self._rebuild()
+
+    def _record(self) -> None:
+        cursor = self._vt.cursor
+        if self._changed:
+            self._lines = self._vt.view()
+            for y in self._changed:
+                self._rows.pop(y, None)
+            self._changed.clear()
+        self.cursor = min(cursor.col, self.size[0] - 1), cursor.row, cursor.visible
+
+    def _rebuild(self) -> None:
+        self.panics += 1
+        columns, rows = self.size
+        x, y, visible = self.cursor
+        skipped = max(0, y + 1 - rows)
+        self._keep([] if self.alternate else self._lines[:skipped])
+        painted = "\x1b[m\r\n".join(row_of(line).removesuffix(WRAPS) for line in self._lines[skipped:][:rows])
+        self._vt = Vt(columns, rows, 0)
+        self._vt.feed_str("\x1b[?1049h" * self.alternate)
+        try:
+            self._vt.feed_str(f"\x1b[?7l{painted}{_DEFAULTS}\x1b[{y - skipped + 1};{x + 1}H\x1b[?25{'lh'[visible]}")
+        except BaseException as error:
+            if type(error).__name__ != "PanicException":
+                raise
+            self._vt = Vt(columns, rows, 0)
+            self._vt.feed_str("\x1b[?1049h" * self.alternate)
+        self._changed.update(self._rows, range(rows))
+        self._record()
+
+    def row(self, y: int) -> str:
+        """Returns a row of the screen, as it was after the last ``guarded`` block."""
+        if y not in self._rows:
+            self._rows[y] = self._row_of(self._lines[y])
+        return self._rows[y]
+
+    def _row_of(self, line: Line) -> str:
+        row = row_of(line)
+        return row.translate(self._clusters) if self._clusters and not row.isascii() else row
+
+    def _keep(self, lines: list[Line]) -> None:
+        rows: list[str] = []
+        previous, row = None, ""
+        for line in lines:
+            if previous is None or line != previous:
+                previous, row = line, self._row_of(line)
+            rows.append(row)
+        self.scrollback.extend(rows)
+
+    def position(self) -> tuple[int, int]:
+        """Returns the cursor's column and row at this point of the stream."""
+        cursor = self._vt.cursor
+        return min(cursor.col, self.size[0] - 1), cursor.row
+
+    def write(self, text: str, *, keep: bool = True) -> int:
+        """Passes text and whole sequences to avt. Returns how many rows scrolled off; ``keep`` saves them."""
+        changed, scrolled = self._vt.feed_str(text)
+        self._changed.update(changed)
+        if scrolled and keep:
+            self._keep(scrolled)
+        return len(scrolled)
+
+    def combine(self, mark: str) -> None:
+        """Adds a zero-width character to the cell before the cursor, or drops it unless it is a visible mark."""
+        cursor = self._vt.cursor
+        if not cursor.col or printable(mark) != mark:
+            return
+        line, x = self._vt[cursor.row], min(cursor.col, self.size[0]) - 1
+        if x and not line[x].width:
+            x -= 1
+        base = line[x].char
+        cluster = unicodedata.normalize("NFC", base.translate(self._clusters) + mark)
+        if len(cluster) > 1 + MAX_MARKS or sum(map(cell_width, cluster)) != cell_width(base):
+            return
+        if len(cluster) > 1:
+            if cluster not in self._placeholders:
+                if len(self._clusters) >= _MAX_CLUSTERS:
+                    return
+                code = _PLACEHOLDERS[cell_width(base)] + len(self._clusters)
+                self._clusters[code], self._placeholders[cluster] = cluster, chr(code)
+            cluster = self._placeholders[cluster]
+        self.write(f"\x1b[{x + 1}G{cluster}")
+
+    def scrolls_plainly(self) -> bool:
+        """Returns whether plain lines would now scroll unchanged into the scrollback, as ``write_lines`` requires."""
+        if self.alternate or self._vt.cursor.row != self.size[1] - 1:
+            return False
+        return _ORDINARY.search(self._vt.dump()[-48:]) is not None
+
+    def write_lines(self, text: str) -> None:
+        """Writes lines of printable ASCII. Those that would only pass through the screen bypass avt."""
+        columns, rows = self.size
+        lines = text.split("\r\n")
+        if len(lines) < 2 * rows:
+            self.write(text)
+            return
+        self.write(lines[0] + "\r" + "\n" * rows)
+        passing = lines[1:-rows]
+        if max(map(len, passing)) > columns:
+            passing = [
+                line[start : start + columns] + WRAPS * (start + columns < len(line))
+                for line in passing
+                for start in range(0, len(line) or 1, columns)
+            ]
+        self.scrollback.extend(passing)
+        self.write("\x1b[H" + "\r\n".join(lines[-rows:]))
+
+    def resize(self, columns: int, rows: int) -> None:
+        self.size = columns, rows
+        self._changed.update(self._rows, range(rows))
+        self._keep(self._vt.resize(columns, rows)[1])
+        if self.alternate:
+            # avt resizes the primary screen only on return to it, and until then dumps it at the old size.
+            alternate = self._vt.dump().partition(_ALTERNATE)[2]
+            self.write("\x1b[?1049l")
+            self.write("\x1b[?1049h" + _BLANK + alternate)
+
+    def dump(self) -> str:
+        """Returns avt's dump of its state, rewritten in sequences that every terminal knows and with safe text."""
+        dump = _REPEAT.sub(lambda match: match[1] * (int(match[2]) + 1), self._vt.dump()).replace("\x9b", "\x1b[")
+        parts = _DUMPED.split(dump)
+        out, default_pen = [_BLANK], True
+        for text, code in zip(parts[::2], [*parts[1::2], ""], strict=True):
+            if code == "\r\n" and default_pen and text.endswith(" "):
+                text = text.rstrip(" ") + " "  # one blank may be needed to wrap from the row above
+            if code.endswith("m"):
+                code, default_pen = code.replace(":", ";"), code in ("\x1b[m", "\x1b[0m")
+            elif code == "\x1b[?1047h":  # programs leave with 1049, which restores only a cursor that it has saved
+                code = "\x1b8\x1b[?1049h" + _DEFAULTS + "\x1b[2J"
+            elif code == "\x1b[?1047l":
+                code = "\x1b[?1049l" + _DEFAULTS
+            out += printable(text.translate(self._clusters)), code
+        return "".join(out)

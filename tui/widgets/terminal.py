@@ -1,0 +1,368 @@
+"""Shows an emulated terminal, with scrollback, search, selection and the mouse."""
+
+from __future__ import annotations
+
+import time
+from bisect import bisect_left
+from collections.abc import Callable
+from dataclasses import dataclass
+from itertools import groupby
+
+from rich.cells import cell_len
+from rich.color import parse_rgb_hex
+from rich.segment import Segment
+from textual import events
+from textual.message import Message
+from textual.strip import Strip
+
+from tui.emulation.emulator import FEED_SLICE, Emulator
+from tui.emulation.mouse import NO_BUTTON, WHEEL_DOWN, WHEEL_UP, Action, encode_mouse
+from tui.emulation.pens import INVERTED, pen_style
+from tui.emulation.rows import cells, plain
+from tui.emulation.text import END, Point, find, text_between
+from tui.look.colors import THEMED
+from tui.text.clean import REPLACEMENT, is_simple
+from tui.text.exact import to_ascii
+from tui.text.search import CURRENT, HIT
+from tui.widgets.cached import CachedWidget
+from tui.widgets.lines import HORIZONTAL_STEP
+from tui.widgets.paint import Painter, painter_of
+from tui.widgets.scrolling import WHEEL, lines_for_step
+
+#: Seconds between repaints during a flood of output.
+_FLOOD_FRAME = 0.05
+#: The first and the end column of a highlight, and its style or ``INVERTED``.
+_Mark = tuple[int, int, str]
+
+
+def _strip(row: str, marks: tuple[_Mark, ...], left: int, width: int, painter: Painter) -> Strip:
+    """Draws ``width`` cells of a row from column ``left``, each exactly where the emulator has it."""
+    texts, pens = cells(row)
+    missing = left + width + 1 - len(texts)
+    texts += " " * missing
+    pens += "0" * missing
+    for start, stop, style in marks:
+        if start < len(texts) and not texts[start]:
+            start -= 1
+        pens[start:stop] = [pen + style if style == INVERTED else style for pen in pens[start:stop]]
+    # A wide character that an edge cuts in half becomes a blank.
+    if not texts[left + width]:
+        texts[left + width - 1] = " "
+    texts[left] = texts[left] or " "
+    if not is_simple("".join(texts)):
+        for x in range(left, left + width):
+            if not texts[x].isascii():
+                room = 1 if texts[x + 1] or x + 1 == left + width else 2
+                if room == 2:
+                    pens[x + 1] = pens[x]
+                text = texts[x] if cell_len(texts[x]) <= room else REPLACEMENT
+                texts[x] = text + " " * (room - cell_len(text))
+    segments, x = [], left
+    for pen, run in groupby(pens[left : left + width]):
+        start, x = x, x + len(list(run))
+        text = "".join(texts[start:x])
+        segments.append(Segment(to_ascii(text) if painter.ascii else text, pen_style(pen, painter.palette)))
+    return Strip(segments, width)
+
+
+class TerminalView(CachedWidget, can_focus=True):
+    """Draws an ``Emulator``. The owner feeds and resizes it, calls ``update``, and handles the keys."""
+
+    DEFAULT_CSS = "TerminalView { width: 1fr; height: 1fr; }"
+
+    @dataclass
+    class Scrolled(Message):
+        """Posted when the mouse changes ``scrolled``."""
+
+        view: TerminalView
+
+    @dataclass
+    class Resized(Message):
+        """Posted when the size changes, so that the owner resizes the emulator and the remote terminal."""
+
+        view: TerminalView
+
+    def __init__(
+        self, emulator: Emulator, *, send: Callable[[bytes], None], copy: Callable[[str], None], id: str | None = None
+    ) -> None:
+        super().__init__(id=id)
+        self.emulator = emulator
+        self._send, self._copy = send, copy
+        self._typing = False
+        self._held: int | None = None
+        """Number of the first visible row; ``None`` while following the screen."""
+        self._left = 0
+        self._shown: list[tuple[str, tuple[_Mark, ...], int]] = []
+        self._needle = ""
+        self._matches: list[tuple[Point, Point]] = []
+        self._match = -1
+        self._searched: dict[int, str] = {}
+        """The rows of the screen at the time of the search. A row that has changed since has no highlights."""
+        self._selection: tuple[Point, Point] | None = None
+        """The cells where the selection was started and where it ends now."""
+        self._by_line = False
+        self._pressed: Point | None = None
+        self._button = NO_BUTTON
+        """The button that the program believes to be down."""
+        self._drawn_at, self._drawn_fed, self._waiting = 0.0, 0, False
+
+    @property
+    def typing(self) -> bool:
+        """Whether keys go to the program. Only then is the cursor drawn and the mouse forwarded."""
+        return self._typing
+
+    @typing.setter
+    def typing(self, typing: bool) -> None:
+        self._typing = typing
+        self._sync()
+
+    @property
+    def scrolled(self) -> int:
+        """Rows between the top of the view and the live screen."""
+        return self.emulator.top - self._top
+
+    @property
+    def matches(self) -> int:
+        return len(self._matches)
+
+    @property
+    def current(self) -> int:
+        """The 1-based number of the current match, or 0 if there is none."""
+        return self._match + 1
+
+    @property
+    def _top(self) -> int:
+        return self.emulator.top if self._held is None else max(self._held, self.emulator.first)
+
+    @property
+    def _height(self) -> int:
+        return self.size.height or self.emulator.size[1]
+
+    @property
+    def _last(self) -> int:
+        return self.emulator.top + self.emulator.size[1] - 1
+
+    # Drawing
+
+    def update(self) -> None:
+        """Repaints the rows that have changed; during a flood of output, at a limited rate."""
+        if self._waiting:
+            return
+        wait = self._drawn_at + _FLOOD_FRAME - time.monotonic()
+        if wait > 0 and self.emulator.fed - self._drawn_fed >= FEED_SLICE and self.is_running:
+            self._waiting = True
+            self.set_timer(wait, self._sync)
+        else:
+            self._sync()
+
+    def _sync(self) -> None:
+        self._drawn_at, self._drawn_fed, self._waiting = time.monotonic(), self.emulator.fed, False
+        top = self._top
+        rows = self.emulator.rows(top, top + self._height)
+        marks = self._marks(top, rows)
+        old, self._shown = self._shown, [(row, marks.get(top + y, ()), self._left) for y, row in enumerate(rows)]
+        if old != self._shown and self.is_attached:
+            self.refresh_rows(old, self._shown)
+
+    def _marks(self, top: int, rows: list[str]) -> dict[int, tuple[_Mark, ...]]:
+        marks: dict[int, tuple[_Mark, ...]] = {}
+
+        def mark(start: Point, stop: Point, style: str) -> None:
+            for number in range(max(start[0], top), min(stop[0] + 1, top + len(rows))):
+                row = rows[number - top]
+                if style == INVERTED or self._searched.get(number, row) == row:
+                    columns = start[1] if number == start[0] else 0, stop[1] if number == stop[0] else END
+                    marks[number] = (*marks.get(number, ()), (*columns, style))
+
+        for index in range(max(bisect_left(self._matches, ((top, 0),)) - 1, 0), len(self._matches)):
+            if self._matches[index][0][0] >= top + len(rows):
+                break
+            mark(*self._matches[index], CURRENT if index == self._match else HIT)
+        if selected := self._selected():
+            mark(*selected, INVERTED)
+        x, y, visible = self.emulator.cursor
+        if self._typing and visible:
+            mark((self.emulator.top + y, x), (self.emulator.top + y, x + 1), INVERTED)
+        return marks
+
+    def render_line(self, y: int) -> Strip:
+        row, marks, left = self._shown[y] if y < len(self._shown) else ("", (), 0)
+        width = self.size.width
+        return _strip(row, marks, left, width, painter_of(self)) if width else Strip([], 0)
+
+    def on_mount(self) -> None:
+        self.notify_style_update()
+        self._sync()
+
+    def notify_style_update(self) -> None:
+        """Also tells the emulator the theme's colours, from which programs such as vim choose theirs."""
+        super().notify_style_update()
+        if self.is_attached:
+            text, background = THEMED["text"], THEMED["bg"]
+            light = not painter_of(self).palette.choice.dark
+            self.emulator.colors = parse_rgb_hex(text[light][0][1:]), parse_rgb_hex(background[light][0][1:])
+
+    def on_resize(self) -> None:
+        self._sync()
+        self.post_message(self.Resized(self))
+
+    # Scrollback
+
+    def _hold(self, top: int) -> None:
+        """Scrolls to a row. At the live screen the view follows again, unless there is a selection to keep in view."""
+        live = self.emulator.top
+        self._held = None if top >= live and not self._selection else max(min(top, live), self.emulator.first)
+
+    def move(self, move: str) -> None:
+        """Scrolls by a step of ``MOVES``, or moves the end of a keyboard selection."""
+        first, top = self.emulator.first, self._top
+        if move in ("left", "right"):  # rows from before a resize can be wider than the view
+            widest = max((cell_len(plain(row)) for row, _, _ in self._shown), default=0)
+            left = self._left + (HORIZONTAL_STEP if move == "right" else -HORIZONTAL_STEP)
+            self._left = max(0, min(left, widest - self.size.width))
+        else:
+            by = lines_for_step(move, self._height) or {"home": -1, "end": 1}[move] * (self._last - first)
+            if self._selection and self._by_line:
+                anchor, (end, _) = self._selection
+                end = max(first, min(end + by, self._last))
+                self._selection = anchor, (end, 0)
+                self._hold(max(min(top, end), end - self._height + 1))
+            else:
+                self._hold(top + by)
+        self._sync()
+
+    def follow(self) -> None:
+        """Returns to the live screen, and ends the selection and the search."""
+        if self._held is not None or self._selection or self._needle or self._left:
+            self._held, self._selection, self._left = None, None, 0
+            self.search("")
+
+    def search(self, text: str) -> None:
+        """Highlights the matches of ``text``, and goes to the last one that is not below the view."""
+        self._needle = text
+        self._find()
+        below = bisect_left(self._matches, ((self._top + self._height, 0),))
+        self._go_to_match(max(below - 1, 0))
+
+    def step(self, direction: int) -> bool:
+        """Goes to the next (1) or previous (-1) match, wrapping around. Returns whether there is one."""
+        at = self._matches[self._match] if self._matches else None
+        self._find()
+        index = bisect_left(self._matches, at) if at else 0
+        self._go_to_match(index + direction if direction < 0 or at in self._matches[index : index + 1] else index)
+        return bool(self._matches)
+
+    def _find(self) -> None:
+        top = self.emulator.top
+        self._matches = find(self.emulator, self._needle)
+        self._searched = dict(enumerate(self.emulator.rows(top, self._last + 1), top))
+
+    def _go_to_match(self, index: int) -> None:
+        self._match = index % len(self._matches) if self._matches else -1
+        if self._matches:
+            (row, column), top = self._matches[self._match][0], self._top
+            self._hold(top if top <= row < top + self._height else row - self._height // 3)
+            width = self.size.width or self.emulator.size[0]
+            self._left = 0 if column < width else column - width // 2
+        self._sync()
+
+    # Selection and text
+
+    def toggle_selection(self) -> None:
+        """Starts a selection of whole rows, at the current match or else the cursor if visible; or ends it."""
+        top = self._top
+        if self._selection:
+            self._selection = None
+        else:
+            rows = [self._matches[self._match][0][0]] if self._matches else []
+            rows += self.emulator.top + self.emulator.cursor[1], top + self._height - 1
+            row = next(row for row in rows if top <= row < top + self._height)
+            self._selection, self._by_line = ((row, 0), (row, 0)), True
+        self._hold(top)
+        self._sync()
+
+    def _selected(self) -> tuple[Point, Point] | None:
+        if self._selection is None:
+            return None
+        start, end = sorted(self._selection)
+        return start, (end[0], END if self._by_line else end[1] + 1)
+
+    def selected_text(self) -> str:
+        selected = self._selected()
+        return text_between(self.emulator, *selected) if selected else ""
+
+    def text(self) -> str:
+        """Returns the scrollback and the screen as plain text. Wrapped lines are joined."""
+        return text_between(self.emulator, (0, 0), (self._last, END))
+
+    def visible_text(self) -> str:
+        return text_between(self.emulator, (self._top, 0), (self._top + self._height - 1, END))
+
+    # Mouse
+
+    def _forwards(self, event: events.MouseEvent) -> bool:
+        """Returns whether the mouse belongs to the program. Shift takes it back, as in xterm."""
+        return self._typing and bool(self.emulator.modes.mouse) and not event.shift and not self.scrolled
+
+    def _forward(self, action: Action, button: int, event: events.MouseEvent) -> None:
+        columns, rows = self.emulator.size
+        x, y = max(0, min(event.x, columns - 1)), max(0, min(event.y, rows - 1))
+        if data := encode_mouse(action, button, x, y, self.emulator.modes, alt=event.meta, ctrl=event.ctrl):
+            self._send(data)
+
+    def _point(self, event: events.MouseEvent) -> Point:
+        row = max(self.emulator.first, min(self._top + max(-1, min(event.y, self._height)), self._last))
+        return row, self._left + max(0, min(event.x, self.size.width - 1))
+
+    def _scroll_to(self, top: int) -> None:
+        before = self.scrolled
+        self._hold(top)
+        self._sync()
+        if self.scrolled != before:
+            self.post_message(self.Scrolled(self))
+
+    def on_mouse_down(self, event: events.MouseDown) -> None:
+        if self._forwards(event) and 1 <= event.button <= 3:
+            self._button = event.button - 1
+            self._forward("press", self._button, event)
+            self.capture_mouse()
+        elif event.button == 1:
+            self._pressed, self._selection = self._point(event), None
+            self.capture_mouse()
+            self._scroll_to(self._top)
+
+    def on_mouse_move(self, event: events.MouseMove) -> None:
+        if self._pressed:
+            point = self._point(event)
+            if self._selection or point != self._pressed:
+                self._selection, self._by_line = (self._pressed, point), False
+                self._scroll_to(max(min(self._top, point[0]), point[0] - self._height + 1))
+        elif self._forwards(event):
+            self._forward("move", self._button, event)
+
+    def on_mouse_up(self, event: events.MouseUp) -> None:
+        self.release_mouse()
+        if self._button != NO_BUTTON and self._typing:
+            self._forward("release", self._button, event)
+        if self._pressed:
+            if text := self.selected_text():
+                self._copy(text)
+            self._selection = None
+            self._scroll_to(self._top)
+        self._pressed, self._button = None, NO_BUTTON
+
+    def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
+        self._wheel(event, up=True)
+
+    def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
+        self._wheel(event, up=False)
+
+    def _wheel(self, event: events.MouseEvent, *, up: bool) -> None:
+        event.stop()
+        modes = self.emulator.modes
+        if self._forwards(event):
+            self._forward("press", WHEEL_UP if up else WHEEL_DOWN, event)
+        elif self._typing and modes.alternate_screen and not event.shift and not self.scrolled:
+            self._send(f"\x1b{'O' if modes.application_cursor else '['}{'A' if up else 'B'}".encode() * WHEEL)
+        else:
+            self._scroll_to(self._top + (-WHEEL if up else WHEEL))
