@@ -139,7 +139,7 @@ async def test_closing_and_quitting_ask_about_a_running_shell() -> None:
         await open_shell(s)
         await s.pilot.press(PREFIX, "ctrl+q")
         await s.see("will be ended")
-        await s.pilot.press("n", PREFIX, PREFIX, "w")
+        await s.pilot.press("n", "w")
         await s.see("Close the shell in webapp1.")
         await s.pilot.press("y")
         await s.until(lambda: not s.app.workspace.shells and not s.app.workspace.has_dock, "the end of the dock")
@@ -157,7 +157,7 @@ async def test_sessions_list_leads_to_each_shell() -> None:
         await s.pilot.press(PREFIX, "l")
         await s.see("exited (7)")
         rows = [row.split() for row in screen_text(s.app).splitlines() if row[1:].lstrip().startswith("lab ")]
-        assert [(row[-5:-3] and "webapp1" in " ".join(row)) for row in rows] == [True, True]
+        assert [{"lab", "manager-1", "webapp1.1"} <= set(row) for row in rows] == [True, True]
         await s.pilot.press("slash", *"running", "enter", "enter")
         await s.see("IN SHELL")
 

@@ -1,13 +1,12 @@
-"""Handing the terminal to a shell: the app resumes after a failure, but not when it is exiting."""
+"""A shell on the real terminal: how it ends, how it moves to the dock and back, and that the app resumes."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
-from collections.abc import Iterator
-from functools import partial
-from types import SimpleNamespace
+import sys
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
@@ -15,189 +14,219 @@ import pytest
 from backends.api import ExecRequest
 from backends.engine.exec import ContainerGone
 from backends.errors import Disconnected, Unreachable
-from backends.model import Key, Kind, Snapshot
-from tui.app import shell
-from tui.app.workspace import Workspace
+from tests.tui.stage import screen_text
+from tests.tui.test_changing_app import Stage, stage
+from tui.app import shell as opening
 from tui.terminal.handover import HandoverEnd
-from tui.textual_internals.typeahead import TypedAhead
+
+PREFIX = "ctrl+right_square_bracket"
 
 
-class FakeApp:
-    """The parts of the workspace and the app that a terminal hand-over needs."""
+class Program:
+    """An exec session that the test controls."""
 
-    on_screen = True
-    suspended = Workspace.suspended
+    command = ("bash",)
 
     def __init__(self) -> None:
-        self.done: list[str] = []
-        self.app = self.bridge = self.typed_ahead = self.input_guard = self
+        self.output: asyncio.Queue[bytes | Exception] = asyncio.Queue()
+        self.status: int | Exception = 0
+        self.input, self.sizes = b"", []
+        self.may_close, self.closed = asyncio.Event(), False
+        self.may_close.set()
 
-    async def drain(self, post: object) -> bytes:
-        return b""
+    def exit(self, status: int | Exception) -> None:
+        self.status = status
+        self.output.put_nowait(b"")
 
-    enqueue_key = interrupt = None
+    async def read(self) -> bytes:
+        if isinstance(data := await self.output.get(), Exception):
+            raise data
+        return data
 
-    def terminal_returned(self) -> None:
-        pass
+    async def write(self, data: bytes) -> None:
+        self.input += data
 
-    def pause(self) -> None:
-        self.done.append("pause")
+    async def resize(self, columns: int, rows: int) -> None:
+        self.sizes.append((columns, rows))
 
-    def resume(self) -> None:
-        self.done.append("resume")
+    async def wait(self) -> int:
+        if isinstance(self.status, Exception):
+            raise self.status
+        return self.status
+
+    async def close(self) -> None:
+        await self.may_close.wait()
+        self.closed = True
+
+
+@dataclass
+class RealTerminal:
+    """Stands in for the terminal that the app hands over."""
+
+    s: Stage
+    program: Program = field(default_factory=Program)
+    shown: bytes = b""
+    handed_over: bool = False
+    prefix: asyncio.Event = field(default_factory=asyncio.Event)
+    enter: asyncio.Event = field(default_factory=asyncio.Event)
+    notice: str = ""
 
     @contextlib.contextmanager
     def suspend(self) -> Iterator[None]:
         """Like Textual's own: an exception inside skips the second half."""
-        self.done.append("given")
+        self.handed_over = True
         yield
-        self.done.append("taken back")
+        self.handed_over = False
+
+    def write(self, _: int, data: bytes) -> None:
+        self.shown += data
+
+    async def hand_over(self, stream: Any, **_: object) -> HandoverEnd:
+        async def show() -> None:
+            while data := await stream.read():
+                self.shown += data
+
+        tasks = [asyncio.create_task(show()), asyncio.create_task(self.prefix.wait())]
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        detached = self.prefix.is_set()
+        self.prefix.clear()
+        for task in tasks:
+            task.cancel()
+        return HandoverEnd(detached=detached)
+
+    async def wait_for_enter(self, text: str, **_: object) -> None:
+        self.notice = text
+        await self.enter.wait()
+
+    async def open(self) -> None:
+        await self.s.line("exec webapp1")
+        await self.s.until(lambda: self.handed_over, "the handover")
 
 
-@pytest.fixture(autouse=True)
-def quiet(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shell, "os", SimpleNamespace(write=lambda *_: 0, environ=os.environ))
+@pytest.fixture
+def terminal(monkeypatch: pytest.MonkeyPatch):
+    @contextlib.asynccontextmanager
+    async def start() -> AsyncIterator[RealTerminal]:
+        async with stage() as s:
+            real = RealTerminal(s)
+
+            async def exec(key: object, request: ExecRequest) -> Program:
+                return real.program
+
+            monkeypatch.setattr(s.app, "suspend", real.suspend)
+            monkeypatch.setattr(s.app.workspace.cluster, "exec", exec)
+            monkeypatch.setattr(opening, "write_all", real.write)
+            monkeypatch.setattr(opening, "hand_over", real.hand_over)
+            monkeypatch.setattr(opening, "wait_for_enter", real.wait_for_enter)
+            yield real
+
+    return start
 
 
-async def lend(monkeypatch: pytest.MonkeyPatch, raised: BaseException) -> list[str]:
-    async def hand_over(session: Any, typed: bytes) -> HandoverEnd:
-        raise raised
+async def test_failure_restores_the_terminal_and_ends_the_shell(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def fail(*_: object, **__: object) -> None:
+        raise OSError("no terminal")
 
-    monkeypatch.setattr(shell, "hand_over", hand_over)
-    fake_app: Any = FakeApp()
-    with pytest.raises(type(raised)):
-        await shell._run_in_terminal(fake_app, fake_app, "", lambda _: "")
-    return list(fake_app.done)
-
-
-async def test_failure_restores_the_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert await lend(monkeypatch, OSError("no terminal")) == ["pause", "given", "taken back", "resume"]
+    async with terminal() as real:
+        monkeypatch.setattr(opening, "hand_over", fail)
+        await real.s.line("exec webapp1")
+        await real.s.see("no terminal")
+        await real.s.until(lambda: real.program.closed, "the end of the shell")
+        assert not real.handed_over
 
 
-async def test_cancellation_does_not_resume_drawing(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "resume" not in await lend(monkeypatch, asyncio.CancelledError())
+async def test_cancellation_does_not_resume_drawing(terminal) -> None:
+    async with terminal() as real:
+        await real.open()
+        real.s.app.workspace.cancel_shell()
+        await real.s.until(lambda: real.program.closed, "the end of the shell")
+        assert real.s.app.workspace.bridge._paused
 
 
-async def test_end_of_output_without_an_exit_code_is_a_lost_connection(monkeypatch: pytest.MonkeyPatch) -> None:
-    # GIVEN a shell whose output has ended
-    class Session:
-        def __init__(self, end: Exception | int) -> None:
-            self.end = end
-
-        async def wait(self) -> int:
-            if isinstance(self.end, Exception):
-                raise self.end
-            return self.end
-
-    async def outcome(end: Exception | int) -> tuple[str, bool]:
-        session: Any = Session(end)
-        ending, code = await shell.wait_for_exit_code(session, HandoverEnd())
-        return shell.outcome("web.3 on worker1", "bash", ending, code)
-
-    # WHEN its exit code is unavailable THEN the connection was lost, which is an error
-    for loss in (Disconnected("gone"), Unreachable("no route"), TimeoutError()):
-        text, bad = await outcome(loss)
-        assert text.startswith("the connection to bash in web.3 on worker1 was lost")
-        assert bad
-    # AND with an exit code, or with the container gone, it ended normally
-    assert await outcome(0) == ("bash in web.3 on worker1 exited with code 0", False)
-    assert await outcome(ContainerGone("it stopped")) == ("bash in web.3 on worker1 ended", False)
+async def test_only_an_unexpected_end_holds_the_terminal(terminal) -> None:
+    lost = "was lost: no exit code was received"
+    cases = [
+        (0, "exited with code 0", False),
+        (1, "exited with code 1", False),
+        (137, "exited with code 137, killed", True),
+        (ContainerGone("it stopped"), "ended", True),
+        *((error, lost, True) for error in (Disconnected("gone"), Unreachable("no route"), TimeoutError())),
+    ]
+    async with terminal() as real:
+        for status, text, held in cases:
+            real.program, real.notice = Program(), ""
+            real.enter.clear()
+            await real.open()
+            real.program.exit(status)
+            await real.s.until(lambda: bool(real.notice) or not real.handed_over, "the end")
+            assert (text in real.notice, real.handed_over) == (held, held)
+            real.enter.set()
+            await real.s.until(lambda: real.program.closed and not real.s.app.workspace.shell_active, "the app")
+            assert not real.s.app.workspace.has_dock
+            real.s.app.main.toast.hide()
 
 
-async def test_next_shell_can_open_while_the_last_is_still_closing(monkeypatch: pytest.MonkeyPatch) -> None:
-    # GIVEN a shell that was left, and takes its time to end
-    ended, messages, tasks = asyncio.Event(), list[str](), list[asyncio.Task[None]]()
-
-    class Session:
-        command = ("bash",)
-
-        async def close(self) -> None:
-            await ended.wait()
-
-    async def start(*_: object) -> Session:
-        return Session()
-
-    async def lent(*_: object, show_output: bool) -> tuple[HandoverEnd, int | None]:
-        return HandoverEnd(detached=True), None
-
-    monkeypatch.setattr(shell, "_start", start)
-    monkeypatch.setattr(shell, "_run_in_terminal", lent)
-    app: Any = SimpleNamespace(
-        labelled=str,
-        cluster=SimpleNamespace(snapshot=Snapshot()),
-        hint=lambda _: None,
-        show_message=lambda text, bad: messages.append(text),
-        prompts=SimpleNamespace(expect_login=lambda _: None, done=lambda _: None),
-        typed_ahead=TypedAhead(),
-        start_task=lambda work, _: tasks.append(asyncio.create_task(work)),
-        session=SimpleNamespace(mark=""),
-    )
-    # WHEN the terminal is restored THEN run_shell returns, although the shell has not ended
-    await shell.run_shell(app, Key(Kind.CONTAINER, "c1"), ExecRequest())
-    assert messages == []
-    # AND the outcome is reported once it has
-    ended.set()
-    await asyncio.gather(*tasks)
-    assert "detached from bash" in messages[0]
+async def test_notice_of_a_lost_connection_is_sanitized(terminal) -> None:
+    async with terminal() as real:
+        await real.open()
+        real.program.output.put_nowait(Disconnected("no response\x1b[31m"))
+        await real.s.until(lambda: bool(real.notice), "the notice")
+        assert "the connection to bash in webapp1.1 on manager-1 was lost: no response" in real.notice
+        assert "ctrl+] or enter" in real.notice
+        assert "\x1b[31m" not in real.notice
+        real.enter.set()
+        await real.s.see("was lost")
 
 
-async def test_lost_shell_holds_the_terminal_until_a_return_key(monkeypatch: pytest.MonkeyPatch) -> None:
-    # GIVEN a shell whose connection is lost
-    notices, returned = list[str](), asyncio.Event()
-
-    async def hold(text: str, typed: bool) -> None:
-        notices.append(text)
-        await returned.wait()
-
-    async def lost(session: Any, typed: bytes) -> HandoverEnd:
-        return HandoverEnd(problem="no answer\x1b[31m")
-
-    monkeypatch.setattr(shell, "hand_over", lost)
-    monkeypatch.setattr(shell, "wait_for_enter", hold)
-    fake_app: Any = FakeApp()
-    key = Key(Kind.CONTAINER, "c1")
-    lost_notice = partial(shell._lost_notice, "web.3 on worker1", "bash", key=key)
-    # WHEN it is noticed
-    task = asyncio.create_task(shell._run_in_terminal(fake_app, fake_app, "", lost_notice))
-    async with asyncio.timeout(5):
-        while not notices and not task.done():
-            await asyncio.sleep(0)
-    # THEN the terminal shows a sanitized notice, and the app has not resumed
-    (text,) = notices
-    assert "the connection to bash in web.3 on worker1 was lost: no answer" in text
-    assert "ctrl+] or enter" in text
-    assert "\x1b[31m" not in text
-    assert fake_app.done == ["pause", "given"]
-    # WHEN a return key is pressed THEN the app resumes
-    returned.set()
-    ending, code = await task
-    assert (ending.problem, code) == ("no answer\x1b[31m", None)
-    assert fake_app.done[-1] == "resume"
+async def test_next_shell_can_open_while_the_last_is_still_closing(terminal) -> None:
+    async with terminal() as real:
+        first = real.program
+        first.may_close.clear()
+        await real.open()
+        first.exit(0)
+        await real.s.until(lambda: not real.s.app.workspace.shell_active, "the app")
+        real.program = Program()
+        await real.open()
+        real.prefix.set()
+        await real.s.see("the shell is in the dock")
+        first.may_close.set()
+        await real.s.see("exited with code 0")
 
 
-@pytest.mark.parametrize(("code", "held"), [(0, False), (1, False), (137, True)])
-async def test_killed_shell_holds_the_terminal_until_acknowledged(
-    monkeypatch: pytest.MonkeyPatch, code: int, held: bool
-) -> None:
-    # GIVEN a shell that ends by itself
-    notices = list[tuple[str, bool]]()
+async def test_program_notices_only_a_resize_when_it_moves(terminal) -> None:
+    async with terminal() as real:
+        # GIVEN a full-screen program with the mouse, whose query the real terminal answers
+        await real.open()
+        real.program.output.put_nowait(b"\x1b[?1049h\x1b[?1000h\x1b[Hunsaved text\x1b[6n")
+        await real.s.until(lambda: b"unsaved text" in real.shown, "the output")
+        # WHEN the user leaves it THEN the terminal's modes are reset, and the dock shows the screen
+        real.shown = b""
+        real.prefix.set()
+        await real.s.see("unsaved text")
+        await real.s.until(lambda: (120, 18) in real.program.sizes, "the size of the pane")
+        assert b"\x1b[?1049l" in real.shown
+        assert b"1000" in real.shown
+        # WHEN it gets the real terminal again THEN the screen and the modes are restored
+        real.shown = b""
+        await real.s.pilot.press(PREFIX, PREFIX, "t")
+        await real.s.until(lambda: b"unsaved text" in real.shown, "the restored screen")
+        assert b"1049h" in real.shown
+        assert b"1000h" in real.shown
+        real.prefix.set()
+        await real.s.until(lambda: real.program.sizes[-1] == (120, 18) and not real.handed_over, "the pane")
+        assert (real.program.input, real.program.closed) == (b"", False)
+        # AND in the dock, dnet-tui answers queries
+        real.program.output.put_nowait(b"\x1b[6n")
+        await real.s.until(lambda: real.program.input == b"\x1b[1;13R", "the reply")
 
-    async def hold(text: str, typed: bool) -> None:
-        notices.append((text, typed))
 
-    async def ended(session: Any, typed: bytes) -> HandoverEnd:
-        return HandoverEnd()
-
-    async def conclude(session: Any, ending: HandoverEnd) -> tuple[HandoverEnd, int]:
-        return ending, code
-
-    monkeypatch.setattr(shell, "hand_over", ended)
-    monkeypatch.setattr(shell, "wait_for_exit_code", conclude)
-    monkeypatch.setattr(shell, "wait_for_enter", hold)
-    fake_app: Any = FakeApp()
-    lost = partial(shell._lost_notice, "web.3", "bash", key=Key(Kind.CONTAINER, "c1"))
-    # WHEN it ends THEN only a killed shell holds the terminal
-    await shell._run_in_terminal(fake_app, fake_app, "", lost)
-    assert [("bash in web.3 exited with code 137, killed" in text, typed) for text, typed in notices] == [
-        (True, False)
-    ] * held
+async def test_without_the_library_the_handover_remains(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "avt", None)
+    monkeypatch.delitem(sys.modules, "tui.emulation.screen", raising=False)
+    async with terminal() as real:
+        real.s.app.session_factory.dock = True
+        await real.open()
+        real.prefix.set()
+        await real.s.see("detached from bash")
+        assert "pyavt" in screen_text(real.s.app)
+        assert real.program.closed

@@ -110,10 +110,9 @@ class Chrome:
         """Draws the footer: the ``:`` command line if it is open, otherwise the key hints of whatever has the focus."""
         workspace = self._app.workspace
         self._app.main.update_raw_keys()
-        if workspace.has_dock and not workspace.overlay_takes_keys and not workspace.filter_input.active:
-            if (keys := workspace.dock.footer(workspace.size.width)) is not None:
-                self.footer_bar.show([BarItem(keys)], base="on_surf")
-                return
+        if workspace.shell_with_keys is not None or workspace.in_dock_menu:
+            self.footer_bar.show([BarItem(workspace.dock.footer(workspace.size.width))], base="on_surf")
+            return
         if workspace.command.is_open:
             workspace.command.show_line(self.footer_bar)
             return

@@ -253,7 +253,9 @@ class Dock:
     def mouse_down(self, x: int, y: int) -> None:
         """Moves the focus to the pane at a position on the screen."""
         y -= self._host.region.y
-        clicked = (tab for tab, area in zip(self.visible, self._areas.panes, strict=True) if Region(*area).contains(x, y))
+        clicked = (
+            tab for tab, area in zip(self.visible, self._areas.panes, strict=True) if Region(*area).contains(x, y)
+        )
         if (tab := next(clicked, None)) is not None:
             if tab is not self.current or self.focus is not Focus.PANE:
                 self.enter(tab, browse=bool(tab.terminal and tab.terminal.view.scrolled))
@@ -386,7 +388,7 @@ class Dock:
         self.shape = replace(self.shape, **changes)
         self.arrange()
 
-    def footer(self, width: int) -> Line | None:
+    def footer(self, width: int) -> Line:
         """Returns the footer while a shell or the dock itself has the keyboard."""
         workspace, keymap = self._workspace, self._workspace.keymap
         if (terminal := self.typed_into) is not None:
@@ -395,8 +397,6 @@ class Dock:
             rest = "all other keys are ignored" if ended else "all other keys go to the program"
             label = " SHELL ENDED " if ended else " IN SHELL "
             return ((label, badge), (f"  {keymap.prefix_label}", "strong bold"), (f" leaves; {rest}", "muted"))
-        if self.focus is not Focus.MENU:
-            return None
         tab, start = self.current, (" DOCK ", "accent bold reverse")
         without = {"dock.pin"} if tab.page.location.view != "logs" else set()
         without |= {"dock.shell", "dock.scroll"} if tab.terminal is None else set()

@@ -179,7 +179,7 @@ class Shell:
     @contextlib.contextmanager
     def mirrored(self) -> Iterator[None]:
         """Makes the output available to ``read``. Meanwhile, the real terminal answers the program's queries."""
-        self._mirror = mirror = asyncio.Queue(maxsize=1)
+        self._mirror = mirror = asyncio.Queue[bytes](maxsize=1)
         try:
             yield
         finally:

@@ -58,9 +58,9 @@ class OwnKeysPage(Page):
         Runs the page's action for the key. If there is none, passes the key to ``type_key`` as text input.
         """
         keymap = self.ui.keymap
-        if keymap.is_global(event.key):
-            return False
         action = keymap.mode_keys.find(event.key, self.modes)
+        if keymap.is_global(event.key) or (action is None and keymap.is_prefix(event.key)):
+            return False
         if action is not None and self.accepts_action(action):
             self.ui.run_action_spec(action)
         elif self.typing and event.key == "escape" and not keymap.is_bound_to("escape", "back"):

@@ -22,7 +22,7 @@ class SteadyCompositor(Compositor):
         super().update_widgets(widgets & self.visible_widgets.keys())
 
 
-def paint_now(screen: Screen[None]) -> None:
+def paint_now(screen: Screen[Any]) -> None:
     """Redraws changed widgets immediately, without waiting for Textual's next scheduled redraw.
 
     Does nothing if events such as key presses are still queued, or if a widget needs a new layout. Textual then redraws

@@ -66,7 +66,7 @@ INPUT_ONLY_VIEWS = frozenset({"form", "unlock"})
 #: ID of the action whose key leaves a shell.
 PREFIX = "dock.prefix"
 #: IDs of the actions whose non-printable keys work in every mode.
-GLOBAL_ACTIONS = frozenset({"quit", "cluster.next", "palette", "help", PREFIX})
+GLOBAL_ACTIONS = frozenset({"quit", "cluster.next", "palette", "help"})
 
 #: Editing keys, which cannot be bound in text input.
 EDITING = frozenset({"space", "backspace", "delete", "left", "right", "home", "end"})

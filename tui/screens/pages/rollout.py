@@ -17,8 +17,8 @@ from tui.details.events import event_line, newest_of
 from tui.details.rollout.rollout import compact_lines, head_lines
 from tui.details.rollout.timeline import timeline
 from tui.frame import titles
-from tui.frame.layout import list_areas
 from tui.frame.dock import News
+from tui.frame.layout import list_areas
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.list import ListPage

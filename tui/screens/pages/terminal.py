@@ -30,8 +30,6 @@ from tui.textual_internals.raw_keys import RawKeys
 from tui.widgets.lines import LinesView
 from tui.widgets.terminal import TerminalView
 
-#: After more than ``_FLOOD_BYTES`` of output, the next repaint waits ``_FLOOD_INTERVAL`` seconds.
-_FLOOD_BYTES, _FLOOD_INTERVAL = 16384, 0.1
 #: Maximum share of the time that is spent on repaints.
 _MAX_PAINT_SHARE = 0.25
 _BADGES = {"production": (" PRODUCTION ", "bold on_prodbg"), "staging": (" STAGING ", "bold on_stagebg")}
@@ -65,7 +63,7 @@ class TerminalPage(TextPage):
         self.notice = LinesView(id="notice", margin=1)
         self.browsing = False
         self._notice: Sequence[Line] = ()
-        self._painted = self._reported = shell.received
+        self._reported = shell.received
         self._end_shown = self._end_reported = shell.end
         self._next_paint = 0.0
         self._timer: asyncio.TimerHandle | None = None
@@ -171,8 +169,7 @@ class TerminalPage(TextPage):
         if self.view.scrolled or self.location.filter:
             self._show_rule()
         paint_now(self.screen)
-        flood, self._painted = self.shell.received - self._painted > _FLOOD_BYTES, self.shell.received
-        self._next_paint = started + max((time.monotonic() - started) / _MAX_PAINT_SHARE, _FLOOD_INTERVAL * flood)
+        self._next_paint = started + (time.monotonic() - started) / _MAX_PAINT_SHARE
 
     def fit_shell(self) -> None:
         """Gives the shell the size of its pane, unless the pane is hidden or the real terminal shows the shell."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
 
@@ -21,6 +22,9 @@ from tui.widgets.log import LogView
 from tui.widgets.rule import TitleRule
 from tui.widgets.scrolling import MOVES
 
+if TYPE_CHECKING:
+    from tui.widgets.terminal import TerminalView
+
 
 class TextPage(Page):
     """Base class for a page that shows text about one object, such as its logs or its description.
@@ -32,7 +36,7 @@ class TextPage(Page):
     filterable = True
     TITLE = ""
 
-    def __init__(self, location: Location, view: LinesView | LogView) -> None:
+    def __init__(self, location: Location, view: LinesView | LogView | TerminalView) -> None:
         super().__init__(location)
         self.rule = TitleRule(id=f"{location.view}-rule")
         self.view = view
