@@ -81,9 +81,10 @@ def tour(film: Recorder) -> None:
     film.type("hostname")
     film.press("Enter", until="hostname", seconds=2)
     film.app.keys("C-]")
-    film.caption = "l follows the logs of all replicas"
+    film.caption = "^] keeps it in the dock, and _ adds a log that follows the cursor"
     film.app.wait("━━ Services")
-    film.press("l", until="lines buffered", seconds=2.5)
+    film.press("_", until="lines buffered", seconds=3.5)
+    film.app.keys("C-]", "C-]", "h")
     film.caption = "Every change shows its plan first: a drains a node"
     film.select("2", "worker-3")
     film.press("a", until="drain", seconds=1.2)
