@@ -43,7 +43,7 @@ class Pane:
         return next(iter(self.view.render_line(0))).style
 
     async def mouse(self, kind: type[events.MouseEvent], x: int, y: int, button: int = 1, shift: bool = False) -> None:
-        self.view.post_message(kind(self.view, x, y, 0, 0, button, shift, False, False))
+        self.pilot.app.screen._forward_event(kind(None, x, y, 0, 0, button, shift, False, False))
         await self.pilot.pause(0)
 
 

@@ -35,7 +35,7 @@ _FLOOD_FRAME = 0.05
 _Mark = tuple[int, int, str]
 
 
-def _strip(row: str, marks: tuple[_Mark, ...], left: int, width: int, painter: Painter) -> Strip:
+def draw_row(row: str, marks: tuple[_Mark, ...], left: int, width: int, painter: Painter) -> Strip:
     """Draws ``width`` cells of a row from column ``left``, each exactly where the emulator has it."""
     texts, pens = cells(row)
     missing = left + width + 1 - len(texts)
@@ -188,7 +188,7 @@ class TerminalView(CachedWidget, can_focus=True):
     def render_line(self, y: int) -> Strip:
         row, marks, left = self._shown[y] if y < len(self._shown) else ("", (), 0)
         width = self.size.width
-        return _strip(row, marks, left, width, painter_of(self)) if width else Strip([], 0)
+        return draw_row(row, marks, left, width, painter_of(self)) if width else Strip([], 0)
 
     def on_mount(self) -> None:
         self.notify_style_update()
