@@ -28,7 +28,7 @@ cp /etc/hosts "$0/etc/hosts"
 exec chroot "$0" env -i HOME=/root TERM=xterm-256color LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin "$@"
 """
 _IMPORT_ALL = """
-import importlib, pkgutil, backends, tui, asyncssh, bcrypt, docker, tomlkit, yaml
+import importlib, pkgutil, backends, tui, asyncssh, avt, bcrypt, docker, tomlkit, yaml
 for package in (backends, tui):
     for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
         importlib.import_module(module.name)
@@ -119,6 +119,8 @@ def test_all_bundled_parts_have_their_licence() -> None:
     parts = {name.lower().replace("_", "-") for name in re.findall(r"^={79}\n(\S+?)-\d", text, re.MULTILINE)}
     locked = set(re.findall(r"^([\w-]+)==", (REPOSITORY / "requirements.txt").read_text(), re.MULTILINE))
     assert parts == locked - {"pywin32"} | {"python", "openssl", "zlib1g", "libffi7"}
+    assert "pyavt" in parts
+    assert re.search(r"^Contains avt \S+ Apache-2.0$", text, re.MULTILINE)
 
 
 def test_build_contains_no_checkout_paths() -> None:

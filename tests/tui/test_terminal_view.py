@@ -65,6 +65,14 @@ async def test_only_changed_rows_are_drawn_again() -> None:
         assert screen_text(pane.pilot.app) == ["one", "TWO", "three", "", ""]
 
 
+async def test_view_works_before_it_is_mounted() -> None:
+    pane = Pane()
+    pane.view.typing = True
+    pane.feed("early")
+    async with WidgetApp(lambda: pane.view).run_test(size=(20, 5)) as pilot:
+        assert screen_text(pilot.app)[0] == "early"
+
+
 async def test_the_end_of_a_flood_is_drawn() -> None:
     async with shown() as pane:
         for _ in range(3):

@@ -6,7 +6,7 @@ import re
 
 from tui.emulation.modes import Modes, MouseTracking
 from tui.emulation.rows import cell_width
-from tui.emulation.scanner import Scanner
+from tui.emulation.scanner import Kind, Scanner
 
 #: The caller feeds at most this many bytes before it yields to the event loop.
 FEED_SLICE = 2048
@@ -15,6 +15,8 @@ MIN_SIZE, MAX_SIZE = (8, 2), (1000, 500)
 _MAX_REPLIES = 32
 #: Bytes of plain lines that are collected before they are written together.
 _MAX_BACKLOG = 64 * 1024
+#: Reset and the alignment pattern, which are too slow to run a thousand times in a slice.
+_WHOLE_SCREEN: tuple[tuple[Kind, str], ...] = (("escape", "c"), ("escape", "#8"))
 _PLAIN = bytes(range(0x20, 0x7F))
 _CSI = re.compile(r"([<-?]?)([0-9;:]*)([ -/]*[@-~])")
 #: Underline styles and colours. avt ignores the former, and reads the latter as other attributes.
@@ -104,9 +106,9 @@ class Emulator:
         return kept + [self._screen.row(y) for y in on_screen]
 
     def take_bell(self) -> bool:
-        """Returns whether the bell rang since the last call."""
-        rang, self._bell = self._bell, False
-        return rang
+        """Returns whether BEL arrived since the last call."""
+        bell, self._bell = self._bell, False
+        return bell
 
     def resize(self, columns: int, rows: int) -> None:
         """Changes the size, within ``MIN_SIZE`` and ``MAX_SIZE``. Rewraps the screen, but not the scrollback."""
@@ -176,7 +178,12 @@ class Emulator:
     # Sequences
 
     def _interpret(self, data: bytes) -> None:
-        tokens = iter(list(self._scanner.scan(data)))
+        found = list(self._scanner.scan(data))
+        for costly in _WHOLE_SCREEN:
+            if found.count(costly) > 8:  # the last one overwrites what the others did
+                last = len(found) - 1 - found[::-1].index(costly)
+                found = [token for token in found[:last] if token != costly] + found[last:]
+        tokens = iter(found)
         panics = -1
         # A panic loses only the token that caused it, unless there are many.
         for _ in range(3):

@@ -1,7 +1,7 @@
 """The compact form of a terminal row, and its conversion to cells and plain text.
 
 A row is a string: text with SGR sequences that each start from the default pen, without trailing blanks, and followed
-by a newline if it continues on the next row. It takes a twentieth of the memory of avt's cells.
+by a newline if it continues on the next row. It takes far less memory than avt's cells.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _RUST_ESCAPE = re.compile(r"\\(?:u\{(\w+)\}|(.))")
 
 
 def row_of(line: Line) -> str:
-    """Converts a line of avt. Reads its ``repr``, which is twenty times as fast as reading its cells."""
+    """Converts a line of avt. Reads its ``repr``, which is many times faster than reading its cells."""
     row = repr(line)[6:-2]
     if "\\\\" not in row:
         row = row.replace("\\u{1b}", "\x1b")
@@ -54,9 +54,9 @@ def cell_width(char: str) -> int:
 
 @lru_cache(maxsize=8192)
 def _safe(char: str) -> str:
-    if unicodedata.category(char) == "Zs":
+    if char.isspace():
         return " " * cell_width(char)
-    if clean("a" + char).endswith((REPLACEMENT, "↵")) and char != "↵":
+    if clean("a" + char).endswith(REPLACEMENT):
         return REPLACEMENT.ljust(cell_width(char))
     return char
 

@@ -11,13 +11,13 @@ from typing import Literal
 _MAX_SEQUENCE = 256
 _TOKEN = re.compile(
     # Text, and the common sequences that avt handles correctly and at a bounded cost.
-    r"(?P<text>(?:[^\x00-\x07\x10-\x1f\x7f-\x9f]++"
-    r"|\x1b\[(?:(?!58)[0-9]{0,3};){0,15}+(?!58)[0-9]{0,3}[@A-ILPTXZ`adefgmsuK]|\x1b[78DEHM]|\x1b[()][0AB])++)"
+    r"(?P<text>(?:[^\x00-\x07\x10-\x1f\x7f-\x9f\u2028\u2029]++"
+    r"|\x1b\[(?:(?!58)[0-9]{0,3};){0,15}(?!58)[0-9]{0,3}[@A-ILPTXZ`adefgmsuK]|\x1b[78DEHM]|\x1b[()][0AB])+)"
     r"|\x1b\[(?P<csi>[^@-~\x18\x1a\x1b]*+[@-~]?)"
     r"|\x1b(?P<string>[]PX^_k][^\x07\x18\x1a\x1b]*+(?:\x07|\x1b\\|\x1b\Z)?)"
     r"|\x1b(?P<escape>[ -/]*+[0-~]?)"
     r"|(?P<bell>\x07++)"
-    r"|[\x00-\x06\x10-\x1a\x1c-\x1f\x7f-\x9f]++"
+    r"|[\x00-\x06\x10-\x1a\x1c-\x1f\x7f-\x9f\u2028\u2029]++"
 )
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f]")
 _MOVES = re.compile(r"[\x08-\x0f]")

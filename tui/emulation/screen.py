@@ -192,8 +192,8 @@ class Screen:
         parts = _DUMPED.split(dump)
         out, default_pen = [_BLANK], True
         for text, code in zip(parts[::2], [*parts[1::2], ""], strict=True):
-            if code == "\r\n" and default_pen and text.endswith(" "):
-                text = text.rstrip(" ") + " "  # one blank may be needed to wrap from the row above
+            if code == "\r\n" and default_pen:  # trim the row, except for one cell that wraps from the row above
+                text = text.rstrip(" ").ljust(len(text) - self.size[0] + 1)
             if code.endswith("m"):
                 code, default_pen = code.replace(":", ";"), code in ("\x1b[m", "\x1b[0m")
             elif code == "\x1b[?1047h":  # programs leave with 1049, which restores only a cursor that it has saved

@@ -314,7 +314,7 @@ class TerminalView(CachedWidget, can_focus=True):
         row = max(self.emulator.first, min(self._top + max(-1, min(event.y, self._height)), self._last))
         return row, self._left + max(0, min(event.x, self.size.width - 1))
 
-    def _scroll_to(self, top: int) -> None:
+    def _mouse_scroll(self, top: int) -> None:
         before = self.scrolled
         self._hold(top)
         self._sync()
@@ -329,14 +329,14 @@ class TerminalView(CachedWidget, can_focus=True):
         elif event.button == 1:
             self._pressed, self._selection = self._point(event), None
             self.capture_mouse()
-            self._scroll_to(self._top)
+            self._mouse_scroll(self._top)
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
         if self._pressed:
             point = self._point(event)
             if self._selection or point != self._pressed:
                 self._selection, self._by_line = (self._pressed, point), False
-                self._scroll_to(max(min(self._top, point[0]), point[0] - self._height + 1))
+                self._mouse_scroll(max(min(self._top, point[0]), point[0] - self._height + 1))
         elif self._forwards(event):
             self._forward("move", self._button, event)
 
@@ -348,7 +348,7 @@ class TerminalView(CachedWidget, can_focus=True):
             if text := self.selected_text():
                 self._copy(text)
             self._selection = None
-            self._scroll_to(self._top)
+            self._mouse_scroll(self._top)
         self._pressed, self._button = None, NO_BUTTON
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
@@ -365,4 +365,4 @@ class TerminalView(CachedWidget, can_focus=True):
         elif self._typing and modes.alternate_screen and not event.shift and not self.scrolled:
             self._send(f"\x1b{'O' if modes.application_cursor else '['}{'A' if up else 'B'}".encode() * WHEEL)
         else:
-            self._scroll_to(self._top + (-WHEEL if up else WHEEL))
+            self._mouse_scroll(self._top + (-WHEEL if up else WHEEL))

@@ -58,7 +58,8 @@ def test_text_that_resembles_the_format_of_avt_is_kept(text: str) -> None:
 
 
 def test_result_does_not_depend_on_where_the_stream_is_cut() -> None:
-    data = "é中q\u0301\x1b]0;title\x1b\\\x1b[1;31mred\x1b[6n\x1bPq\x1b\\\x1b[?2004h\x1b(0q\x1b]11;?\x1b\\\x1b[2\rCx".encode()
+    data = "é中q\u0301\x1b]0;title\x1b\\\x1b[1;31mred\x1b[6n\x1bPq\x1b\\".encode()
+    data += b"\x1b[?2004h\x1b(0q\x1b]11;?\x1b\\\x1b[2\rCx"
     whole, cut = Emulator(20, 4), Emulator(20, 4)
     assert whole.feed(data) == b"".join(cut.feed(bytes([byte])) for byte in data)
     assert state(whole) == state(cut)
@@ -128,6 +129,10 @@ def test_endless_sequence_is_not_kept(start: str) -> None:
     assert everything(emulator) == "ok"
 
 
+def test_flood_of_resets_ends_like_the_last_one() -> None:
+    assert state(fed("\x1b[?1h\x1b#8old\x1bc" * 100 + "new")) == state(fed("new"))
+
+
 def test_huge_counts_do_no_more_than_a_screen_of_work() -> None:
     emulator = fed("x\x1b[65535b\x1b[655\x0035b\x9b65535b" + "".join(f"\x1b[65535{final}" for final in "@LMPSTXIZ"))
     assert emulator.top <= 8
@@ -185,9 +190,19 @@ def test_panic_is_silent_and_returns_to_the_last_good_screen(capfd: pytest.Captu
     assert capfd.readouterr().err == "ours"
 
 
+def test_real_panic_is_survived(capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tui.emulation.emulator.MIN_SIZE", (1, 2))
+    emulator = fed("中")
+    emulator.resize(1, 3)
+    emulator.resize(20, 4)
+    emulator.feed(b"\r\nalive")
+    assert (emulator._screen.panics, everything(emulator).split()[-1], capfd.readouterr().err) == (1, "alive", "")
+
+
 @pytest.mark.parametrize(
     "text",
     [
+        "x" * 21 + "\b \r\nunder a wrapped blank",
         "$ ls\r\n\x1b[1;38;2;1;2;3;48;5;200m中q\u0301\x1b[44m\x1b[K\r\n" + "-" * 30,
         "x" * 20,
         "\x1b[2;3r\x1b[?6h\x1b[4h\x1b(0q\x1b7\x1b[?7l\x1b[?25l\x1b[31m",
