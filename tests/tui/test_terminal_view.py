@@ -43,7 +43,7 @@ class Pane:
         return next(iter(self.view.render_line(0))).style
 
     async def mouse(self, kind: type[events.MouseEvent], x: int, y: int, button: int = 1, shift: bool = False) -> None:
-        self.view.post_message(kind(self.view, x, y, 0, 0, button, shift, False, False))
+        self.pilot.app.screen._forward_event(kind(None, x, y, 0, 0, button, shift, False, False))
         await self.pilot.pause(0)
 
 
@@ -63,6 +63,14 @@ async def test_only_changed_rows_are_drawn_again() -> None:
         assert [old is new for old, new in zip(before, after, strict=True)] == [True, False, True, True, True]
         await pane.pilot.pause()
         assert screen_text(pane.pilot.app) == ["one", "TWO", "three", "", ""]
+
+
+async def test_view_works_before_it_is_mounted() -> None:
+    pane = Pane()
+    pane.view.typing = True
+    pane.feed("early")
+    async with WidgetApp(lambda: pane.view).run_test(size=(20, 5)) as pilot:
+        assert screen_text(pilot.app)[0] == "early"
 
 
 async def test_the_end_of_a_flood_is_drawn() -> None:
