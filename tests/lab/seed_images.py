@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.lab.images import UTF8, Image, Layer, cached, full_layer, libraries, which
+from tests.lab.node import LabNode
 
 WEBAPP = "hshar/webapp:latest"
 MYSQL = "hshar/mysql:5.5"
@@ -84,10 +86,18 @@ def missing() -> list[str]:
 def archive() -> Path:
     """The archive of both images, made now if it is not in the cache. Raises ``FileNotFoundError``."""
     programs = ("busybox", "bash", "nano", "php", "mariadbd", "mariadb")
-    return cached("seed", [Path(__file__), *(Path(which(program)) for program in programs)], _images)
+    return cached("seed", [Path(__file__), *(Path(which(program)) for program in programs)], images)
 
 
-def _images() -> Sequence[Image]:
+def load(*nodes: LabNode) -> None:
+    """Loads both images on nodes of a running lab, in parallel. Raises ``FileNotFoundError``."""
+    path = archive()
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda node: node.docker("load", "-q", "-i", str(path)), nodes))
+
+
+def images() -> Sequence[Image]:
+    """Both images, with their layers in memory."""
     full = full_layer()
     web, database = ["bash", "-c", _SERVE], ["bash", "-c", _DATABASE]
     environment = (*UTF8, f"MYSQL_ROOT_PASSWORD={PASSWORD}")
