@@ -9,7 +9,7 @@ PYTEST := PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20
 LABS   ?= 4
 QUICK  := $(addprefix tests/unit/,actions alarms capture details forms names state tables text trace traffic)
 LAB_SUITES := tests/differential tests/walk tests/contract tests/lab
-SUITES := tests/hygiene tests/unit tests/tui $(LAB_SUITES)
+SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(LAB_SUITES)
 # Rebuild the virtual environment if its Python was removed or replaced by another version.
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
