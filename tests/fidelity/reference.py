@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 
 from rich.ansi import AnsiDecoder
-from rich.console import Console
+from rich.segment import Segment
 from rich.style import NULL_STYLE, Style
 
 from tests.fidelity.recording import Step
@@ -23,7 +23,7 @@ _STATUS_QUERY, _STATUS_REPLY = b"\x1b[5n", b"\x1b[0n"
 #: tmux captures line-drawing characters as letters between SO and SI.
 _SHIFTED = re.compile("\x0e([^\x0f]*)\x0f?")
 _LINE_DRAWING = str.maketrans("jklmnqtuvwx", "┘┐┌└┼─├┤┴┬│")
-_CONSOLE = Console()
+_SGR = re.compile(r"(\x1b\[[\d;]*m)")
 
 
 class Reference(Tmux):
@@ -117,11 +117,22 @@ def _uncover(rows: list[list[Cell]]) -> Iterable[str]:
 @functools.lru_cache(1024)
 def _parse(line: str, style: Style) -> tuple[list[Cell], Style]:
     """Returns a captured line's cells, and the style that carries over to the next line."""
+    first, *parts = _SGR.split(line)
+    segments = [Segment(first, style)]
+    for sequence, text in zip(parts[::2], parts[1::2], strict=True):
+        style = _apply(sequence, style)
+        segments.append(Segment(text, style))
+    return cells(segments), style
+
+
+@functools.cache
+def _apply(sequence: str, style: Style) -> Style:
     decoder = AnsiDecoder()
     decoder.style = style
-    return cells(decoder.decode_line(line).render(_CONSOLE)), decoder.style
+    decoder.decode_line(sequence)
+    return decoder.style
 
 
 def _line_drawing(shifted: re.Match[str]) -> str:
-    parts = re.split(r"(\x1b\[[\d;]*m)", shifted[1])
+    parts = _SGR.split(shifted[1])
     return "".join(part if part.startswith("\x1b") else part.translate(_LINE_DRAWING) for part in parts)

@@ -62,20 +62,24 @@ class Screen(NamedTuple):
 def cells(segments: Iterable[Segment], default: Style = NULL_STYLE) -> list[Cell]:
     """Converts a line. The colours of ``default`` count as the terminal's default colours."""
     row: list[Cell] = []
-    for segment in segments:
-        pen, blank = _pens(segment.style or NULL_STYLE, default)
-        if segment.text.isascii():
-            row += [blank if character == " " else (character, pen) for character in segment.text]
-            continue
-        for character in segment.text:
-            if character == " ":
-                row.append(blank)
-            elif width := cell_len(character):
-                row += [(character, pen), ("", pen)][:width]
-            else:
-                base = -1 if row[-1][0] else -2
-                row[base] = (unicodedata.normalize("NFC", row[base][0] + character), row[base][1])
+    for text, style, _ in segments:
+        row += _run(text, style or NULL_STYLE, default)
     return row
+
+
+@functools.lru_cache(4096)
+def _run(text: str, style: Style, default: Style) -> list[Cell]:
+    pen, blank = _pens(style, default)
+    run: list[Cell] = []
+    for character in unicodedata.normalize("NFC", text):
+        if character.isascii():
+            run.append(blank if character == " " else (character, pen))
+        elif width := cell_len(character):
+            run += [(character, pen), ("", pen)][:width]
+        else:
+            base = -1 if run[-1][0] else -2
+            run[base] = (run[base][0] + character, pen)
+    return run
 
 
 @functools.cache

@@ -17,8 +17,8 @@ from tests.fidelity.widget import draw
 
 GROWN = "When a resize makes room, tmux brings rows back from its scrollback. We leave them there."
 NARROWED = (
-    "When narrowing makes lines wrap, tmux pushes the top rows into its scrollback although there are empty rows below"
-    " the cursor. We use the empty rows."
+    "When narrowing makes lines wrap, even lines that were erased since, tmux pushes the top rows into its scrollback."
+    " We use the empty rows below the cursor first."
 )
 #: The cause of each screen that differs, by recording and step. A difference lasts until it scrolls out of view.
 EXPLAINED: dict[str, dict[int, str]] = {
