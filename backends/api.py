@@ -6,7 +6,7 @@ This module imports none of their implementations.
 from __future__ import annotations
 
 import enum
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, BinaryIO, Protocol, TypeVar
@@ -409,6 +409,9 @@ class Engine(Protocol):
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
         """Streams the log lines of a container, task or service. The iterator stops at the end of the log."""
+
+    def output(self, container_id: str) -> AsyncGenerator[tuple[str, bytes], None]:
+        """Yields the log of a container without a TTY as unparsed (stream, data) pairs, until the container exits."""
 
     def stats(self, container_id: str) -> AbstractAsyncContextManager[AsyncIterator[Json]]:
         """Streams raw stats samples, about one a second."""

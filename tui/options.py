@@ -56,6 +56,7 @@ THEMES = ("auto", "dark", "light", "ansi")
 #: Subcommands, which need no terminal: (name, help). ``tui.headless`` parses the arguments after the name.
 COMMANDS: tuple[tuple[str, str], ...] = (
     ("exec", "run a command in a container, task or service; --all runs it on every replica"),
+    ("run", "run a command in a temporary copy of a service, which gets no traffic"),
     ("ps", "list the containers of all reachable nodes"),
     ("nodes", "list nodes, and how each is reached"),
     ("services", "list services with their state"),

@@ -11,7 +11,7 @@ import contextlib
 import importlib
 import logging
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
@@ -256,6 +256,20 @@ class SdkEngine:
         response = await self._open(paths.logs(key), params, self._timeouts.stream)
         async with self._stream("log", response, parser, batch, LOG_CAPACITY) as batches:
             yield batches
+
+    async def output(self, container_id: str) -> AsyncGenerator[tuple[str, bytes], None]:
+        from backends.engine.chunks import Frames
+
+        params = dict.fromkeys(("follow", "stdout", "stderr"), "1")
+        response = await self._open(f"/containers/{paths.segment(container_id)}/logs", params, self._timeouts.stream)
+        frames = Frames()
+        with contextlib.closing(response.stream), contextlib.suppress(OSError):
+            while not response.parser.complete and (data := await response.receive()):
+                for frame in frames.feed(response.parser.feed(data)):
+                    if frame[1]:
+                        yield frame
+        if not response.parser.complete:
+            raise Disconnected("The connection to the engine was lost; the output is incomplete.")
 
     @contextlib.asynccontextmanager
     async def stats(self, container_id: str) -> AsyncIterator[AsyncIterator[Json]]:

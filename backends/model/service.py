@@ -6,6 +6,9 @@ from enum import StrEnum
 
 from backends.model.base import STACK_LABEL, Key, Kind, Value
 
+#: Label of a temporary copy of a service, and of its container. Its value is the name of the original.
+ONE_OFF_LABEL = "dnet-tui.copy-of"
+
 
 class Mode(StrEnum):
     """Mode of a service, as in ``--mode``."""
@@ -183,6 +186,11 @@ class Service(Value, frozen=True, kw_only=True):
     def stack(self) -> str:
         """Name of the service's stack, or empty."""
         return self.labels.get(STACK_LABEL, "")
+
+    @property
+    def is_one_off(self) -> bool:
+        """True for a temporary copy of another service. Its state never needs attention."""
+        return ONE_OFF_LABEL in self.labels
 
     @property
     def is_rolled_back(self) -> bool:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from backends.model import Event, Key, Kind, LinkState, Snapshot
+from backends.model.service import ONE_OFF_LABEL
 from backends.state.evaluation import services_health
 from backends.state.event_times import leader_of
 from backends.state.findings import Finding, findings
@@ -177,7 +178,7 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
     if snapshot.link.state is not LinkState.LIVE or (managed and _SWARM - snapshot.listed.keys()):
         return unchanged
     current_findings, leader = findings(snapshot, snapshot.taken), leader_of(snapshot.nodes) or state.leader
-    killed = [event for event in events if event.action == "oom"]
+    killed = [event for event in events if event.action == "oom" and ONE_OFF_LABEL not in event.attributes]
     nodes = {"", *(node for kind, node in snapshot.listed_on if kind is Kind.CONTAINER)}
     same = current_findings is state.last_findings and leader == state.leader and nodes <= state.first_read.keys()
     if same and not killed and now < state.next:

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from backends.model import Container, Key, Kind, NetworkCheckFault, Node, Snapshot, Task
 from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
+from backends.model.service import ONE_OFF_LABEL
 from backends.state.evaluation import services_health
 from backends.state.grouping import Grouping, Memo
 from backends.state.health import container_health, network_health, node_health, quorum
@@ -112,6 +113,8 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
         for id in load.under_pressure:
             usage, workload = load.containers.get(id), workloads.get(id)
             if usage is None or workload is None:
+                continue
+            if (owner := s.services.get(workload.service_id)) is not None and owner.is_one_off:
                 continue
             reasons = []
             # Recent OOM events are reported by ``_oom_findings``.
@@ -227,7 +230,7 @@ def _oom_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) 
     for id, at in s.killed.items():
         subject = s.services.get(id) or s.containers.get(id)
         healthy = id not in health or health[id].severity not in ("err", "warn", "chg")
-        if subject is not None and healthy and now - at < RECENT:
+        if subject is not None and ONE_OFF_LABEL not in subject.labels and healthy and now - at < RECENT:
             message = "one of its processes was OOM-killed"
             yield Finding("load", subject.key, subject.name, "warn", "degraded", message, "", at, ("open", "logs"))
 

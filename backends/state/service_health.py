@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from backends.model import Mode, Node, Service, Task
+from backends.model.service import ONE_OFF_LABEL
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.severity import Severity, severity
 from backends.state.wording import count_of, duration, listing, plural, short_image, times
@@ -167,6 +168,9 @@ def service_health(
         slots=slots,
         until=until,
     )
+    if service.is_one_off:
+        reason = f"temporary copy of {service.labels[ONE_OFF_LABEL]}" + ("" if running else "; it is not running")
+        return ServiceHealth("running" if running else "stopped", running, running, reason, error, slots=slots)
     if service.is_job:
         return _job(base, service, tasks, waiting)
     if wanted == 0:

@@ -22,8 +22,9 @@ from backends.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
 from tests.unit.cluster.test_on_fake import until
-from tui.headless import events, exec, exec_all, lists
+from tui.headless import events, lists
 from tui.headless.arguments import Arguments
+from tui.headless.execute import exec, exec_all
 from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError
 

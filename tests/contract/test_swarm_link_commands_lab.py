@@ -76,6 +76,10 @@ def test_exec_and_cp(shop: Lab) -> None:
     assert hashlib.sha256(data).hexdigest() in web.docker("exec", *web.containers_of("web"), "sha256sum", "/tmp/copy")
 
 
+def test_run_in_a_copy(shop: Lab) -> None:
+    assert dnet(shop, "run", "--yes", "db", "--", "sh", "-c", "ls -d /data; exit 9", code=9) == b"/data\n"
+
+
 def test_exec_echoes_more_than_all_buffers_hold(shop: Lab) -> None:
     data = bytes(range(256)) * (1 << 17)
     echo = dnet(shop, "exec", "-i", "db", "--", "cat", stdin=data)

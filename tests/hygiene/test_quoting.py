@@ -21,7 +21,7 @@ OWN_QUOTING = {
     "backends/joining/probers.py",
     "backends/local_machine.py",
     "backends/ssh/engine_access.py",
-    "tui/headless/exec_nodes.py",
+    "tui/headless/execute/exec_nodes.py",
     "tui/headless/plan.py",
 }
 #: Expressions that are quoted already.

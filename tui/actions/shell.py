@@ -6,6 +6,7 @@ The key works on a container, task, service or node.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from functools import partial
 
 from msgspec import Struct
@@ -187,6 +188,21 @@ def _exec(context: ActionContext) -> None:
         exec_in(context, key, line.request)
 
 
+def copy_target(snapshot: Snapshot, name: str, selected: Sequence[Key]) -> Key | str:
+    """Returns the service called ``name``, or the selected one if that is empty; otherwise an error message."""
+    if name:
+        return find(snapshot, name, (Kind.SERVICE,))
+    if len(selected) == 1 and selected[0].kind is Kind.SERVICE:
+        return selected[0]
+    return ":run-copy needs the name of one service: :run-copy SERVICE -- COMMAND."
+
+
+def _run_copy(context: ActionContext) -> None:
+    line = parse_exec(tuple(context.arguments))
+    assert isinstance(line, ExecLine)  # the ``:`` line has checked the arguments and looked up the name
+    context.ui.run_shell(context.targets[0], line.request, one_off=True)
+
+
 class AllLine(Struct, frozen=True):
     """A parsed ``:all NAME -- COMMAND``, which runs a command in all replicas of the service ``NAME``.
 
@@ -279,6 +295,19 @@ SHELL: tuple[ActionSpec, ...] = (
         arguments="NAME [-u USER] [-w DIR] [-e NAME=VALUE] [-- COMMAND]",
         changes=True,
         run=_exec,
+    ),
+    ActionSpec(
+        id="shell.copy",
+        title="run a copy",
+        help="Opens a shell, or runs a command, in a temporary copy of the service that gets no traffic.",
+        keys=("R",),
+        low_priority=True,
+        kinds=frozenset({Kind.SERVICE}),
+        views=LIST_IDS | {"describe", "yaml", "logs"},
+        verb="run-copy",
+        arguments="[SERVICE] [-- COMMAND]",
+        changes=True,
+        run=_run_copy,
     ),
     ActionSpec(
         id="run.all",

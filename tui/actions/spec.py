@@ -54,10 +54,11 @@ class Ui(Protocol):
         ``what`` describes the text in that confirmation, such as ``the command``.
         """
 
-    def run_shell(self, key: Key, request: ExecRequest) -> None:
+    def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
         """Hands the terminal to a command in a container or on a node, and resumes when it exits.
 
-        For a service, it first loads the replicas, and lets the user choose if there are several.
+        For a service, it first loads the replicas, and lets the user choose if there are several. With
+        ``one_off``, the command runs in a temporary copy of the service instead.
         """
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:

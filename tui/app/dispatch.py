@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from tui.app.workspace import Workspace
 
 #: Actions after which typed keys are meant for a shell.
-SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec")
+SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec", "shell.copy")
 
 
 def press(workspace: Workspace, key: str) -> None:

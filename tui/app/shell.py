@@ -22,6 +22,7 @@ from tui.terminal.handover import HandoverEnd, discard_input, hand_over, raw, wa
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
+    from backends.change.run.one_off import OneOff
     from tui.app.workspace import Workspace
 
 #: Seconds to wait for the exit code, since the engine may be unreachable.
@@ -68,13 +69,16 @@ def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, 
     return f"{command} {title} exited with code {code}{meaning}", False
 
 
-async def run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> None:
+async def run_shell(workspace: Workspace, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
     """Runs an interactive shell or command in a container or on a node, giving it the terminal until it exits or the
     user detaches.
 
     Raises ``BackendError`` if it cannot start, for example because the image has no shell or the container has stopped.
     """
     try:
+        if one_off:
+            await _run_in_copy(workspace, key, request)
+            return
         if key.kind is Kind.SERVICE:
             targets = await _replicas(workspace, key)
             if len(targets) > 1:
@@ -113,9 +117,22 @@ async def _replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...]:
     return targets
 
 
-async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> None:
+async def _run_in_copy(workspace: Workspace, service: Key, request: ExecRequest) -> None:
+    from tui.screens.change.one_off import start_one_off
+
+    copy = await start_one_off(workspace, service, request)
+    if copy is None:
+        raise _Cancelled
+    workspace.typed_ahead.start()  # what was typed so far may have been meant for the plan
+    try:
+        await _run_shell(workspace, service, request, copy)
+    finally:
+        await copy.clean_up()
+
+
+async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest, copy: OneOff | None = None) -> None:
     snapshot = workspace.cluster.snapshot
-    title, node_id = _where(snapshot, key)
+    title, node_id = (f"the {copy.name}", copy.node_id) if copy is not None else _where(snapshot, key)
     tools_note = ""
     if not is_connected(snapshot, node_id):
         workspace.hint(f"connecting to {snapshot.node_name(node_id)}; esc cancels")
@@ -127,7 +144,7 @@ async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> No
     columns, rows = window(1)
     sized = replace(request, env=request.env or ("TERM=xterm-256color",), size=(columns, rows))
     workspace.hint(f"opening {title}")
-    session = await _start(workspace, key, sized)
+    session = await (copy.open(sized) if copy is not None else _start(workspace, key, sized))
     command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
     try:
         greeting = banner(workspace, title.removeprefix("the "), tools_note or command)

@@ -549,14 +549,14 @@ class Workspace:
 
     # Shells and other programs
 
-    def run_shell(self, key: Key, request: ExecRequest) -> None:
+    def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
         from tui.app.shell import run_shell
 
         if self.shell_active:
             self.hint("a shell is being opened; esc cancels")
             return
         self.typed_ahead.start()
-        self._shell_task = self.start_task(run_shell(self, key, request), "shell")
+        self._shell_task = self.start_task(run_shell(self, key, request, one_off=one_off), "shell")
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         from tui.screens.picker import ReplicaPicker

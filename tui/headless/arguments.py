@@ -49,6 +49,13 @@ _WITHOUT_JOURNAL: Option = (
     "apply the change even if dnet-tui cannot record it in its journal; prints a warning",
 )
 _ON_NODE: Option = ("--node", "", "NODE", "on this node; required if the name is ambiguous")
+_PROCESS: tuple[Option, ...] = (
+    ("--interactive", "-i", "", "forward stdin"),
+    ("--tty", "-t", "", "allocate a terminal"),
+    ("--user", "-u", "USER", "as this user, or user:group"),
+    ("--workdir", "-w", "DIR", "in this directory"),
+    ("--env", "-e", "NAME=VALUE", "environment variable; NAME alone takes the local value"),
+)
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
 #: The global options that all commands accept.
 SHARED_ROWS = tuple(row for row in GLOBAL_OPTIONS if row[0] in SHARED)
@@ -82,11 +89,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     ),
     "exec": (
         _ON_NODE,
-        ("--interactive", "-i", "", "forward stdin"),
-        ("--tty", "-t", "", "allocate a terminal"),
-        ("--user", "-u", "USER", "as this user, or user:group"),
-        ("--workdir", "-w", "DIR", "in this directory"),
-        ("--env", "-e", "NAME=VALUE", "environment variable; NAME alone takes the local value"),
+        *_PROCESS,
         ("--privileged", "", "", "with all capabilities"),
         _YES,
         (
@@ -99,6 +102,19 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         ("--all", "", "", "on all replicas of a service; identical output is shown once"),
         ("--nodes", "", "", "on the nodes themselves, not in containers; add --node to select one"),
         ("--json", "", "", "with --all and --nodes: one JSON object per replica or node"),
+        _TIMEOUT,
+    ),
+    "run": (
+        ("--node", "", "NODE", "on this node; by default, one where the service runs or has run"),
+        *_PROCESS,
+        ("--yes", "-y", "", "do not ask; a context marked production may still require --confirm"),
+        (
+            "--confirm",
+            "",
+            "NAME",
+            "the service's name again; required in a context marked production if the copy can write to its volumes",
+        ),
+        _WITHOUT_JOURNAL,
         _TIMEOUT,
     ),
     "compose": (_TIMEOUT,),
@@ -173,6 +189,7 @@ OPTIONS |= {
 
 _USAGE = {
     "exec": "[options] SERVICE|TASK|CONTAINER [-- COMMAND ...]\n       dnet-tui exec --nodes [options] -- COMMAND ...",
+    "run": "[options] SERVICE [-- COMMAND ...]",
     "completion": "[options] bash|zsh|fish",
     "stats": "[options] SERVICE|TASK|CONTAINER ...",
     "flows": "[options] [SERVICE|TASK|CONTAINER|NODE]",
@@ -200,6 +217,12 @@ _NOTES = {
         "to start, 2 usage or an ambiguous name. With --all and --nodes it is the highest exit code, or 3 if some\n"
         "targets were unreachable.\nWith --nodes, a single-argument COMMAND is a shell command line: "
         "--nodes -- 'df -h / | tail -1'.\n"
+    ),
+    "run": (
+        "Starts one task with the service's image, environment, secrets, configs, networks and mounts, but without\n"
+        "its ports, aliases, labels and health check. The entrypoint does not run. Without a command, opens a shell.\n"
+        "The copy is removed afterwards, also after ctrl-c. The exit code is the command's own, or 126 not\n"
+        "executable, 127 not found, 1 failed to start, 2 usage or not confirmed.\n"
     ),
     "plan": (
         "Changes nothing: shows the effects, warnings and requests of a docker command. With --json only the "
@@ -276,6 +299,8 @@ _NOTES = {
 }
 #: Sub-commands that take a docker command.
 DOCKER_LINES = ("plan", "do")
+#: Sub-commands that take a name, and then a command to run there.
+RUNNING = ("exec", "run")
 #: Commands whose positional arguments may be mixed with options.
 _MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion", "recover")
 
@@ -319,7 +344,7 @@ class Arguments:
     no ``target``.
     """
     positionals: tuple[str, ...] = ()
-    """For ``exec``, the command to run (empty for a shell).
+    """For ``exec`` and ``run``, the command to run (empty for a shell).
 
     For ``plan`` and ``do``, the docker command. Otherwise, all non-option arguments.
     """
@@ -356,10 +381,10 @@ def parse(options: StartOptions) -> Arguments:
             _option(options, args, arg, rest)
         elif args.command in _MIXED:
             args.positionals = (*args.positionals, arg)
-        elif args.command not in ("exec", *DOCKER_LINES):
+        elif args.command not in (*RUNNING, *DOCKER_LINES):
             filters = f"; use --filter {arg}" if _FILTER in OPTIONS[args.command] else ""
             raise UsageError(f"{args.command} takes no argument {arg}{filters}")
-        elif args.command == "exec" and not (args.nodes or args.target):
+        elif args.command in RUNNING and not (args.nodes or args.target):
             args.target = arg
         else:  # the rest is the command to run
             args.positionals = (arg, *rest)
@@ -373,7 +398,7 @@ def parse(options: StartOptions) -> Arguments:
 def _after_double_dash(args: Arguments, rest: list[str]) -> None:
     if args.command in (*DOCKER_LINES, *_MIXED):
         args.positionals = (*args.positionals, *rest)
-    elif args.command != "exec":
+    elif args.command not in RUNNING:
         if rest:
             raise UsageError(f"{args.command} takes no argument {rest[0]}")
     elif not args.target:
@@ -440,6 +465,8 @@ def _check(args: Arguments) -> None:
         raise UsageError(
             f"{args.command} needs a docker command: dnet-tui {args.command} -- docker service scale web=3"
         )
+    if args.command == "run" and not args.target:
+        raise UsageError("run needs the name of a service: dnet-tui run SERVICE -- COMMAND")
     if args.command != "exec":
         return
     if args.allow_helper and not args.tools:
@@ -507,7 +534,7 @@ def usage(command: str) -> str:
 
 def notes(command: str) -> str:
     """The text that follows a command's options in its help and in the manual page."""
-    codes = "" if command in ("exec", "config", "man", "doctor", *DOCKER_LINES, *_MIXED) else _CODES
+    codes = "" if command in (*RUNNING, "config", "man", "doctor", *DOCKER_LINES, *_MIXED) else _CODES
     return _NOTES.get(command, "") + codes
 
 

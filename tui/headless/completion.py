@@ -103,7 +103,8 @@ class _TypedCommand:
                 self._rows = (*arguments.OPTIONS[word], *arguments.SHARED_ROWS)
             else:
                 self._arguments.append(word)
-                self._ended |= command in arguments.DOCKER_LINES or (command == "exec" and len(self._arguments) > 1)
+                self._ended |= command in arguments.DOCKER_LINES
+                self._ended |= command in arguments.RUNNING and len(self._arguments) > 1
         elif word == "--":
             self._ended = True
         else:
@@ -150,7 +151,7 @@ class _TypedCommand:
         if command == "cp":
             names = self._names("SERVICE|CONTAINER") if typed else ()
             return (*((f"{name}:", about) for name, about in names), _PATHS)
-        if command == "exec" and self._ended:
+        if command in arguments.RUNNING and self._ended:
             return ()
         return self._names(self._next_placeholder())
 

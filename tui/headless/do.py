@@ -77,7 +77,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
             return FAILED
         confirmed = False
         try:
-            confirmed = await _confirm(plan, args, production)
+            confirmed = await confirm(plan, args, production)
         finally:
             if not confirmed:
                 _note_cancelled(batch)
@@ -120,10 +120,11 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
     return _CODES.get(result.status, FAILED)
 
 
-async def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
+async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: bool = False) -> bool:
     """Asks the user to confirm a docker command if it needs confirmation, and returns whether to proceed.
 
-    Raises ``UsageError`` if confirmation is needed and there is no terminal.
+    With ``in_full``, even a harmless command's whole plan is shown. Raises ``UsageError`` if confirmation is needed and
+    there is no terminal.
     """
     if plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM):
         return await _confirm_by_name(plan, args)
@@ -135,6 +136,9 @@ async def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
     if plan.verdict is ConfirmationLevel.CONFIRM:
         _note_plan(plan)
         return (await plain.prompt(f"{plan.title}? Type yes: ")).lower() == "yes"
+    if in_full:
+        _note_plan(plan)
+        return await plain.agrees(f"{plan.title}?")
     return await plain.agrees(f"{plan.message} Continue?")
 
 

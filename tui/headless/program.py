@@ -48,14 +48,14 @@ _KINDS = {
     **dict.fromkeys(("top", "stats"), frozenset({Kind.CONTAINER, Kind.TASK})),
     **dict.fromkeys(("flows", "capture"), frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK})),
     **dict.fromkeys(("events", "exec", "cp", "forward"), frozenset({Kind.CONTAINER})),
-    **dict.fromkeys(("check", "plan", "do", "recover", "compose"), frozenset[Kind]()),
+    **dict.fromkeys(("check", "plan", "do", "run", "recover", "compose"), frozenset[Kind]()),
     "trace": frozenset({Kind.TASK, Kind.NETWORK}),
     "doctor": frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}),
 }
 #: Errors from a full or failing file or device.
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 #: Sub-commands that a read-only session refuses.
-_CHANGING = ("exec", "do", "forward")
+_CHANGING = ("exec", "run", "do", "forward")
 #: Sub-commands that use the user's files, including the configured guards and the journal.
 _WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "config")
 
@@ -151,7 +151,9 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
 def _module(args: Arguments) -> str:
     """Returns the name of the module in this package whose ``run`` function implements the command."""
     if args.command == "exec" and (args.nodes or args.all):
-        return "exec_nodes" if args.nodes else "exec_all"
+        return "execute.exec_nodes" if args.nodes else "execute.exec_all"
+    if args.command in ("exec", "run"):
+        return f"execute.{args.command}"
     if args.command in ("top", "stats"):
         return "load"
     return args.command if args.command in _KINDS else "lists"
@@ -203,7 +205,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=args.wide)
         production = marks.mark == "production"
         connection = ConnectedCluster(cluster, context, readonly, production, demo, style, config.tools_image)
-        if args.command not in ("recover", "exec", "check"):
+        if args.command not in ("recover", "exec", "run", "check"):
             stack.callback(_mention_unfinished, connection, args)
         yield connection
 
@@ -212,7 +214,7 @@ def _names_its_targets(args: Arguments) -> bool:
     """Returns whether a subcommand may need only some nodes. ``settle`` then contacts those."""
     if args.command == "exec" and args.nodes:
         return bool(args.node)
-    return args.command in ("exec", "cp", "forward", "plan", "do", "stats", "capture")
+    return args.command in ("exec", "run", "cp", "forward", "plan", "do", "stats", "capture")
 
 
 def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:

@@ -196,7 +196,7 @@ def task_container(
         },
         mounts=_mounts(container_spec),
         health=health,
-        check=check,
+        check=None if check == ["NONE"] else check,
         resources=(limits.get("NanoCPUs", 0), limits.get("MemoryBytes", 0)),
         key=key,
     )

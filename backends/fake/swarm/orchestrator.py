@@ -11,6 +11,7 @@ from backends.fake.http import HttpError
 from backends.fake.make.container import task_container
 from backends.fake.make.service import add_service, published, refresh_endpoint
 from backends.fake.make.task import add_task, attach, set_state
+from backends.fake.profiles import profile_of
 from backends.fake.swarm.placement import available, candidates, eligible, refusal
 from backends.fake.world import ENDED, World
 
@@ -215,8 +216,13 @@ class Orchestrator:
         set_state(world, task, "starting")
         container = task_container(world, task, state="created")
         world.emit_container(host, container, "create")
-        image = task["Spec"]["ContainerSpec"]["Image"]
+        image, command = (task["Spec"]["ContainerSpec"].get(key) for key in ("Image", "Command"))
         failure = next(((code, error) for prefix, code, error in world.failing if image.startswith(prefix)), None)
+        profile = profile_of(image)
+        if command and not profile.shells and command[0] != profile.command[0]:  # it has no other program
+            failure = (127, f'starting container failed: exec: "{command[0]}": executable file not found in $PATH')
+        elif command == ["sleep"]:  # the failing program does not run
+            failure = None
         if failure is None:
             self._after(0.3, task, lambda: self._run(task, container))
         else:

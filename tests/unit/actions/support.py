@@ -139,8 +139,8 @@ class FakeUi:
     def copy(self, text: str, what: str) -> None:
         self.calls.append(("copy", text, what))
 
-    def run_shell(self, key: Key, request: ExecRequest) -> None:
-        self.calls.append(("shell", key, request))
+    def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
+        self.calls.append(("one-off" if one_off else "shell", key, request))
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         self.calls.append(("choose", key, tuple(choice)))

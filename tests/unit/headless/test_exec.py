@@ -15,8 +15,8 @@ from backends.engine.exec import NoShell
 from backends.errors import ApiError, BackendError, Conflict, Disconnected, Unreachable
 from backends.model import Changes, Container, EngineInfo, Key, Kind, Link, LinkState, Node, Service, Snapshot
 from backends.model import SwarmMembership as Membership
-from tui.headless import exec
 from tui.headless.arguments import Arguments
+from tui.headless.execute import exec
 from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError
 from tui.terminal.pipes import ThreadedReader, ThreadedWriter

@@ -7,8 +7,8 @@ import pytest
 from backends import exec_results as results
 from backends.exec_results import ExecResult, grouped, worst
 from tests.unit.headless.test_exec import StubSession, Swarm
-from tui.headless import exec_all
 from tui.headless.arguments import Arguments
+from tui.headless.execute import exec_all
 from tui.headless.settle import ConnectedCluster
 
 

@@ -13,8 +13,9 @@ from backends.cluster_api import Cluster
 from backends.errors import Unreachable
 from backends.model import Kind, Node
 from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, populate
-from tui.headless import arguments, exec_nodes
+from tui.headless import arguments
 from tui.headless.arguments import Arguments
+from tui.headless.execute import exec_nodes
 from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError, parse
 

@@ -23,7 +23,7 @@ from tui.actions.line.context import (
     vanished_error,
     verbs,
 )
-from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, parse_all, parse_exec
+from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, parse_all, parse_exec
 from tui.actions.spec import ActionSpec
 from tui.actions.views import VIEWS
 from tui.details.objects import find, format_kinds, message_of, name_of, names
@@ -52,7 +52,7 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
         words = _split(line)
     except ValueError:
         words = line.split()
-        if docker_lines.docker_arguments(words) is not None or words[0] in ("exec",):
+        if docker_lines.docker_arguments(words) is not None or words[0] in ("exec", "run-copy"):
             return "A quote is not closed."
     if not words:
         return "Type a view, a command or a docker command."
@@ -152,6 +152,8 @@ def _parse_verb(
         return ParsedCommand(action, context, f"{action.help[:-1]}, filtered by {tail}." if tail else action.help)
     if action.id == "shell.exec":
         return _exec(action, args, line_ctx)
+    if action.id == "shell.copy":
+        return _run_copy(action, args, line_ctx)
     if action.preview is not None:
         context = line_ctx.context(line_ctx.targets, tuple(args))
         try:
@@ -224,6 +226,19 @@ def _exec(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedC
     return refusal(action, context) or ParsedCommand(
         action, context, f"Runs {program} in container {name}{user}, full screen."
     )
+
+
+def _run_copy(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedCommand | str:
+    line = parse_exec(args)
+    if isinstance(line, str):
+        return line
+    key = (not line.name and vanished_error(line_ctx)) or copy_target(line_ctx.snapshot, line.name, line_ctx.targets)
+    if isinstance(key, str):
+        return key
+    context = line_ctx.context((key,), tuple(args))
+    program = quoting.join(line.request.command) if line.request.command else "a shell"
+    description = f"Runs {program} in a temporary copy of {name_of(line_ctx.snapshot, key)}, after showing the plan."
+    return refusal(action, context) or ParsedCommand(action, context, description)
 
 
 def _all(action: ActionSpec, tail: str, line_ctx: LineContext) -> ParsedCommand | str:

@@ -145,7 +145,9 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
         for path, description in line_ctx.paths(last, ()):
             yield Suggestion(f":{verb} {path}", description, f"{verb} {head}{blank}{quote(path)}")
     elif action.id == "shell.exec":
-        yield from _exec(verb, typed, line_ctx)
+        yield from _exec(verb, typed, EXEC_KINDS, line_ctx)
+    elif action.id == "shell.copy":
+        yield from _exec(verb, typed, action.kinds, line_ctx)
     elif takes_name(action) and " " not in typed.strip():
         for name, description in _names(typed.strip(), kinds_of(actions), line_ctx):
             yield Suggestion(f":{verb} {name}", description, f"{verb} {quote(name)}")
@@ -186,12 +188,12 @@ _EXEC_OPTIONS = (
 )
 
 
-def _exec(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
+def _exec(verb: str, typed: str, kinds: Iterable[Kind], line_ctx: LineContext) -> Iterator[Suggestion]:
     head, _, last = typed.rpartition(" ")
     if " -- " in f" {typed} " or head.endswith((" -u", " -w", " -e")):
         return
     if not head.strip():
-        for name, description in _names(last, EXEC_KINDS, line_ctx):
+        for name, description in _names(last, kinds, line_ctx):
             yield Suggestion(f":{verb} {name}", description, f"{verb} {quote(name)} ")
         return
     for option, description in _EXEC_OPTIONS:

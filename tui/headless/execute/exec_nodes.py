@@ -11,8 +11,8 @@ from backends.cluster_api import Nodes
 from backends.errors import BackendError
 from backends.exec_results import AT_ONCE, ExecResult
 from backends.model import Kind, Node, Snapshot
-from tui.headless import exec_all
 from tui.headless.arguments import Arguments
+from tui.headless.execute import exec_all
 from tui.headless.find_container import node_id
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle

@@ -31,7 +31,8 @@ def build_request(args: Arguments) -> ExecRequest:
     tty, interactive = args.tty, args.interactive
     if not args.positionals and not interactive:
         if not (os.isatty(0) and os.isatty(1)):
-            raise UsageError("a shell needs a terminal; otherwise specify a command: dnet-tui exec NAME -- COMMAND")
+            example = f"dnet-tui {args.command} NAME -- COMMAND"
+            raise UsageError(f"a shell needs a terminal; otherwise specify a command: {example}")
         tty = interactive = True
     if tty and interactive and not os.isatty(0):
         raise UsageError("-t needs a terminal as stdin; omit it with a pipe or file")
@@ -87,7 +88,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         plain.print_error(error)
         return exit_code_for(error)
     try:
-        return await _attach(session, exec_request, name)
+        return await attach(session, exec_request, name)
     finally:
         await session.close()
 
@@ -97,7 +98,11 @@ def _title(finder: Finder, container: Container) -> str:
     return finder.name(container) + (f" on {node}" if node else "")
 
 
-async def _attach(session: ExecSession, exec_request: ExecRequest, name: str) -> int:
+async def attach(session: ExecSession, exec_request: ExecRequest, name: str, *, outlives: bool = True) -> int:
+    """Connects a command to the standard streams, and returns its exit code.
+
+    ``outlives`` says whether the command keeps running if dnet-tui is interrupted.
+    """
     if exec_request.tty and exec_request.stdin:
         ending = await hand_over(session)
         if ending.problem:
@@ -110,8 +115,8 @@ async def _attach(session: ExecSession, exec_request: ExecRequest, name: str) ->
         await _pump(session, exec_request.stdin)
         return await _exit_code(session, name)
     except asyncio.CancelledError:
-        # Engines send no signal when a connection without a terminal ends.
-        plain.print_message(f"{name}: interrupted; {' '.join(session.command)} may still be running there")
+        if outlives:  # engines send no signal when a connection without a terminal ends
+            plain.print_message(f"{name}: interrupted; {' '.join(session.command)} may still be running there")
         raise
 
 

@@ -20,7 +20,7 @@ from backends.exec_results import (
 )
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.exec import build_request
+from tui.headless.execute.exec import build_request
 from tui.headless.find_container import Finder
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster

@@ -1,0 +1,70 @@
+"""Chooses the node for a temporary copy of a service.
+
+dnet-tui chooses it, not the scheduler: the data in local volumes depends on it, and it must be reached beforehand.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+
+from msgspec.structs import replace
+
+from backends.change.service.one_off import expanded, local_mounts
+from backends.change.steps import inspect
+from backends.cluster_api import Cluster
+from backends.errors import BackendError
+from backends.model import LinkState, Mode, Node, Service, Snapshot
+from backends.state.placement import placement
+from backends.state.relations import relations
+
+#: Seconds for a node to say whether it has the image and the volumes.
+_LOOKUP_TIMEOUT = 4.0
+
+
+async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wanted: str = "") -> tuple[Node, bool]:
+    """Returns the node for a copy, and whether it is known to have the service's local data.
+
+    ``wanted`` is the ID of the user's choice, if any. Raises ``BackendError`` if no node can run the copy.
+    """
+    resources = replace(service.resources, reserve_cpu=0, reserve_memory=0)
+    where = placement(replace(service, mode=Mode.REPLICATED, ports=(), max_per_node=0, resources=resources), snapshot)
+    nodes = [node for node in where.fitting if wanted in ("", node.id)]
+    if not nodes:
+        why = next((", ".join(one.reasons) for one in where.nodes if one.node.id == wanted), where.summary)
+        subject = f"{snapshot.node_name(wanted)} cannot" if wanted else "No node can"
+        raise BackendError(f"{subject} run a copy of {service.name}: {why}.")
+
+    def distance(node_id: str) -> int:
+        link = snapshot.links.get(node_id)
+        return 0 if node_id == snapshot.node_id else 1 if link is not None and link.state is LinkState.LIVE else 2
+
+    by_id, local = {node.id: node for node in nodes}, local_mounts(service)
+    # A node on which a task had a container has the image and the data. A copy's {{.Task.Slot}} is 1.
+    tasks = [task for task in relations(snapshot).tasks_of(service.id) if task.container_id and task.node_id in by_id]
+    if tasks and local:
+        tasks.sort(key=lambda t: t.created or 0.0, reverse=True)
+        first = min(tasks, key=lambda t: (t.slot, distance(t.node_id) if t.state == "running" else math.inf))
+        return by_id[first.node_id], True
+
+    volumes = [expanded(mount.source, service) for mount in local if mount.type == "volume"]
+    starts_links = cluster.nodes is not None and cluster.nodes.swarm_link.automatic
+
+    async def holdings(node: Node) -> tuple[int, bool]:
+        """Returns how many of the volumes a node has, and whether it has the image."""
+        if not (starts_links and distance(node.id) > 1):  # a lookup does not justify starting the Swarm link
+            with contextlib.suppress(BackendError, TimeoutError):
+                async with asyncio.timeout(_LOOKUP_TIMEOUT):
+                    engine = await cluster.engine_at(node.id)
+                    found = [await inspect(engine, "volumes", name) for name in volumes]
+                    return sum(map(bool, found)), bool(await inspect(engine, "images", service.image))
+        return 0, False
+
+    if tasks:
+        nearest, own = by_id[min((task.node_id for task in tasks), key=distance)], by_id.get(snapshot.node_id)
+        # Save the user a login if the connected node will do.
+        return own if own is not None and distance(nearest.id) > 1 and (await holdings(own))[1] else nearest, True
+    held = dict(zip(by_id, await asyncio.gather(*map(holdings, nodes)), strict=True))
+    best = max(nodes, key=lambda node: (held[node.id], -distance(node.id)))
+    return best, held[best.id][0] == len(local)

@@ -1,0 +1,173 @@
+"""Builds and describes the ``docker service create`` command for a temporary copy of a service.
+
+The copy has one task, which shares the service's data and networks but gets none of its traffic. Its main process is
+``sleep``, so it starts even if the service crashes, and it ends by itself if nobody removes it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from backends import quoting
+from backends.api import ExecRequest
+from backends.change.cli.flags import OptionSet
+from backends.change.plan_summary import PlanSummary
+from backends.change.service.changes import path_label
+from backends.change.service.edit import as_create, network_names, unreproduced_fields
+from backends.change.service.flags import CREATE
+from backends.change.service.parts import CONTAINER
+from backends.change.service.references import show_attachment
+from backends.change.service.requests import ServiceCreate
+from backends.change.spec import Spec
+from backends.model import MountSpec, Node, Service, Snapshot
+from backends.model.service import ONE_OFF_LABEL
+from backends.redaction import redacted_arguments
+from backends.state.relations import relations
+from backends.state.wording import listing, plural, short_image
+
+#: Hours after which the task of a copy ends.
+LIFETIME = 24
+#: The flags that a copy takes from its service. ``hostname`` is not among them: Docker's DNS server resolves it.
+_KEPT = (
+    *("env", "mount", "config", "secret", "constraint", "user", "group", "workdir", "read-only"),
+    *("host", "dns", "dns-option", "dns-search", "cap-add", "cap-drop", "sysctl", "ulimit", "oom-score-adj"),
+    *("limit-cpu", "limit-memory", "limit-pids", "memory-swap", "memory-swappiness", "generic-resource"),
+    *("credential-spec", "isolation"),
+)
+#: Templates that name the service, such as ``{{.Service.Name}}`` or ``{{index .Service.Labels "tier"}}``.
+_SERVICE_TEMPLATE = re.compile(r'\{\{\s*(?:\.Service\.(Name|ID)|index\s+\.Service\.Labels\s+"([^"]*)")\s*\}\}')
+_REMOTE = ("nfs", "nfs4", "cifs", "ceph", "glusterfs")
+#: Docker's limit for the name of a service.
+_MAX_NAME = 63
+
+
+def copy_name(service: Service, token: str) -> str:
+    suffix = f"-copy-{token}"
+    return service.name[: _MAX_NAME - len(suffix)] + suffix
+
+
+def expanded(text: str, service: Service) -> str:
+    """Fills in the templates that name the service. Left to Swarm, they would lead to the copy's own, empty volumes."""
+
+    def value(match: re.Match[str]) -> str:
+        return {"Name": service.name, "ID": service.id}[match[1]] if match[1] else service.labels.get(match[2], "")
+
+    return _SERVICE_TEMPLATE.sub(value, text)
+
+
+def shared_mounts(service: Service) -> list[MountSpec]:
+    """Returns the mounts whose data a copy shares with the service: all but tmpfs and anonymous volumes."""
+    return [mount for mount in service.mounts if mount.source]
+
+
+def local_mounts(service: Service) -> list[MountSpec]:
+    """Returns the shared mounts whose data differs from node to node."""
+    return [
+        mount
+        for mount in shared_mounts(service)
+        if mount.type == "bind"
+        or (mount.type == "volume" and mount.driver in ("", "local") and mount.filesystem not in _REMOTE)
+    ]
+
+
+def copy_request(
+    service: Service, spec: Spec, snapshot: Snapshot, name: str, node: Node, *, registry_auth: bool
+) -> ServiceCreate:
+    """Returns the command that creates a copy of ``service``, whose raw spec is ``spec``, on ``node``."""
+    original = as_create(spec, network_names(snapshot)).options
+    values = {flag: original.values(flag) for flag in _KEPT}
+    networks = (CREATE["network"].type.parse(text) for text in original.values("network"))
+    # Traefik can be set to route to every service, and it also reads the labels of the image.
+    labels = (f"{ONE_OFF_LABEL}={service.name}", "traefik.enable=false")
+    values |= {
+        "name": (name,),
+        "env": tuple(expanded(text, service) for text in values["env"]),
+        "mount": tuple(_expanded_mount(text, service) for text in values["mount"]),
+        "network": tuple(show_attachment({**network, "Aliases": []}) for network in networks),
+        "constraint": (*values["constraint"], f"node.id=={node.id}"),
+        "label": labels,
+        "container-label": labels,
+        "endpoint-mode": ("dnsrr",),  # no virtual IP
+        "entrypoint": ("sleep",),
+        "restart-condition": ("none",),
+        "stop-signal": ("SIGKILL",),  # as process 1, sleep ignores SIGTERM
+        "log-driver": ("local",),  # see ``with_main_process``
+        "with-registry-auth": ("true",) if registry_auth else (),
+        **dict.fromkeys(("no-healthcheck", "no-resolve-image", "detach"), ("true",)),
+    }
+    return ServiceCreate(image=service.image, command=(str(LIFETIME * 3600),), options=OptionSet.of(CREATE, values))
+
+
+def _expanded_mount(text: str, service: Service) -> str:
+    mount = CREATE["mount"].type.parse(text)
+    paths = {key: expanded(mount[key], service) for key in ("Source", "Target") if key in mount}
+    return CREATE["mount"].type.show({**mount, **paths})
+
+
+def with_main_process(request: ServiceCreate, name: str, command: ExecRequest) -> ServiceCreate:
+    """Returns ``request`` with ``command`` in the place of ``sleep``, for an image that has none.
+
+    The command's output is then read from the log. The driver ``local`` keeps bytes that are not UTF-8.
+    """
+    values = dict(request.options.items)
+    values |= {
+        "name": (name,),
+        "entrypoint": (quoting.join(command.command[:1]),),
+        "env": (*values.get("env", ()), *command.env),
+    }
+    values |= {flag: (text,) for flag, text in (("user", command.user), ("workdir", command.workdir)) if text}
+    return replace(request, command=command.command[1:], options=OptionSet.of(CREATE, values))
+
+
+def describe(
+    service: Service, spec: Spec, snapshot: Snapshot, node: Node, command: Sequence[str], *, has_data: bool
+) -> PlanSummary:
+    """Describes a copy on ``node``. ``has_data`` says whether that node is known to have the service's local data."""
+    program = f"Runs {quoting.join(redacted_arguments(command))}" if command else "Opens a shell"
+    main = (
+        f"{program} in a temporary copy of {service.name} on {node.name}, with its image "
+        f"{short_image(service.image)}, environment, secrets, configs, networks and mounts.",
+        f"The entrypoint does not run. The copy gets no traffic, and {service.name} is not changed.",
+    )
+    networks = [network_names(snapshot).get(network.target, network.target) for network in service.networks]
+    facts = (
+        *(("shares", _mount_text(mount, service)) for mount in shared_mounts(service)),
+        ("networks", listing(networks, 8)),
+        ("secrets", listing([name for name, _ in service.secrets], 8)),
+        ("configs", listing([name for name, _ in service.configs], 8)),
+        ("omits", "published ports, aliases, host name, labels, health check and reservations"),
+        ("ends", f"it is removed afterwards; its task ends after {LIFETIME} hours at the latest"),
+        ("no sleep", "if the image lacks sleep, the command is the main process: no input, no limit" * bool(command)),
+    )
+    cautions = tuple(_cautions(service, spec, snapshot, node, has_data))
+    return PlanSummary(f"Run a copy of {service.name}", main, cautions=cautions, facts=tuple(f for f in facts if f[1]))
+
+
+def _mount_text(mount: MountSpec, service: Service) -> str:
+    kind, access = "path" if mount.type == "bind" else "volume", "read-only" if mount.read_only else "writable"
+    return f"{kind} {expanded(mount.source, service)} at {mount.target}, {access}"
+
+
+def _cautions(service: Service, spec: Spec, snapshot: Snapshot, node: Node, has_data: bool) -> Iterator[str]:
+    def sources(mounts: Sequence[MountSpec]) -> str:
+        return listing([expanded(mount.source, service) for mount in mounts], 8)
+
+    if writable := [mount for mount in shared_mounts(service) if not mount.read_only]:
+        running = sum(t.state == "running" and t.node_id == node.id for t in relations(snapshot).tasks_of(service.id))
+        users = f", in use by {plural(running, 'running task')} on {node.name}" if running else ""
+        yield f"The copy can change the real data of {service.name} in {sources(writable)}{users}."
+    if (local := local_mounts(service)) and len(snapshot.nodes) > 1:
+        if has_data:
+            yield f"Each node has its own {sources(local)}: the copy sees the data on {node.name}."
+        else:
+            yield f"{service.name} is not known to have run on {node.name}: {sources(local)} may be empty there."
+    paths = unreproduced_fields(spec, network_names(snapshot))
+    lost = [p for p in paths if p[: len(CONTAINER)] == CONTAINER and p[len(CONTAINER)] in ("Privileges", "Mounts")]
+    if lost:
+        yield f"The copy differs in what docker service create cannot set: {listing([*map(path_label, lost)], 6)}."
+    if any(variable.startswith("VIRTUAL_HOST=") for variable in service.env):
+        yield "A proxy that routes by the variable VIRTUAL_HOST may send requests to the copy."
+    if others := sorted(s.name for s in snapshot.services.values() if s.labels.get(ONE_OFF_LABEL) == service.name):
+        yield f"Other copies exist. If nobody uses them, run {quoting.command_line('docker service rm', *others)}."

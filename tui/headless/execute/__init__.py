@@ -1,0 +1,1 @@
+"""The commands for scripts that run a program in the cluster: ``exec`` and ``run``."""

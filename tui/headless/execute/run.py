@@ -1,0 +1,78 @@
+"""``dnet-tui run``: runs a command in a temporary copy of a service, and removes the copy afterwards."""
+
+from __future__ import annotations
+
+import contextlib
+
+from backends.change.run.changer import Changer
+from backends.change.run.journal import ChangeStatus
+from backends.change.run.one_off import OneOff, plan_one_off
+from backends.errors import BackendError
+from backends.exec_results import exit_code_for
+from backends.model import Kind
+from tui.headless import plain
+from tui.headless.arguments import Arguments
+from tui.headless.do import confirm, journal_of
+from tui.headless.execute.exec import attach, build_request
+from tui.headless.find_container import node_id, resolve_name
+from tui.headless.plan import USAGE_ERROR
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
+
+_KINDS = frozenset({Kind.NODE, Kind.SERVICE})
+
+
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
+    """Returns the command's exit code. Raises ``UsageError`` and ``BackendError``."""
+    cluster, request = connection.cluster, build_request(args)
+    snapshot = (await settle(cluster, RequiredData(_KINDS, _KINDS), args.timeout)).snapshot
+    service = resolve_name(snapshot, args.target, (Kind.SERVICE,))
+    changer = Changer(cluster, journal_of(connection, args), connection.context, connection.readonly)
+    copy = await plan_one_off(changer, service.id, request, node_id(snapshot, args.node))
+    if not await _confirmed(copy, changer, args, connection.production):
+        plain.print_message("cancelled; nothing was sent")
+        return USAGE_ERROR
+    await cluster.engine_at(copy.node_id)  # a copy on a node that cannot be reached would be of no use
+    try:
+        await copy.start(request, _show_progress)
+        session = await copy.open(request)
+    except BaseException as error:
+        await _remove(copy)
+        if not isinstance(error, BackendError):
+            raise
+        plain.print_error(error)
+        return exit_code_for(error)
+    try:
+        return await attach(session, request, f"the {copy.name}", outlives=False)
+    finally:
+        await _remove(copy)
+        await session.close()
+
+
+async def _confirmed(copy: OneOff, changer: Changer, args: Arguments, production: bool) -> bool:
+    confirmed, plan = False, copy.prepared.plan
+    try:
+        confirmed = await confirm(plan, args, production, in_full=True)
+    finally:
+        if not confirmed:
+            with contextlib.suppress(OSError):  # nothing was sent
+                changer.record_unsent(copy.prepared, ChangeStatus.CANCELLED)
+    if confirmed and (args.yes or args.confirm):
+        for text in plan.all_warnings:
+            plain.print_message(text)
+    return confirmed
+
+
+def _show_progress(text: str) -> None:
+    """Prints ``text`` only on a terminal: in a script, stderr belongs to the command."""
+    if plain.can_ask():
+        with contextlib.suppress(OSError):
+            plain.note(text)
+
+
+async def _remove(copy: OneOff) -> None:
+    """Removes the copy. A failure is printed, and does not replace the command's exit code."""
+    try:
+        await copy.clean_up()
+    except BackendError as error:
+        with contextlib.suppress(OSError):  # the terminal may be gone
+            plain.print_error(error)

@@ -1,0 +1,42 @@
+"""Takes a temporary copy of a service from its plan to its running task."""
+
+from __future__ import annotations
+
+import contextlib
+
+from backends.api import ExecRequest
+from backends.change.run.journal import ChangeStatus
+from backends.change.run.one_off import OneOff, plan_one_off
+from backends.model import Key
+from tui.details.objects import is_connected
+from tui.screens.change.plan_dialog import PlanDialog
+from tui.screens.change.protocol import ChangeUi
+
+
+async def start_one_off(ui: ChangeUi, service: Key, request: ExecRequest) -> OneOff | None:
+    """Shows the plan of a copy in which to run ``request``, and starts the copy. Returns ``None`` if the user declines.
+
+    The caller must open ``request`` in the copy, and remove it. After a ``BackendError`` or a cancellation, nothing is
+    left to remove.
+    """
+
+    def hint(text: str) -> None:
+        ui.hint(f"{text}; esc cancels")
+
+    changer = ui.change_flow.changer
+    hint("planning a copy")
+    copy = await plan_one_off(changer, service.id, request)
+    ui.hint("")
+    production = ui.session.mark == "production"
+    accepted = await ui.prompts.confirmed(lambda answer: PlanDialog(ui, copy.prepared, production, answer))
+    if accepted and not is_connected(ui.cluster.snapshot, copy.node_id):
+        # Before the service exists, so that declining the Swarm link leaves nothing to remove.
+        hint(f"connecting to {ui.cluster.snapshot.node_name(copy.node_id)}")
+        accepted = await ui.prompts.reach((copy.node_id,))
+    if not accepted:
+        with contextlib.suppress(OSError):  # nothing was sent
+            changer.record_unsent(copy.prepared, ChangeStatus.CANCELLED)
+        return None
+    await ui.cluster.engine_at(copy.node_id)
+    await copy.start(request, hint)
+    return copy
