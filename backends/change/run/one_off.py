@@ -209,7 +209,10 @@ class _MainProcess:
         self._copy, self._output, self._tty, self.command = copy, output, request.tty, request.command
 
     async def read_stream(self) -> tuple[str, bytes]:
-        stream, data = await anext(self._output, None) or ("stdout", b"")  # a tuple as default breaks anext in 3.11
+        try:  # a tuple as the default of ``anext`` raises ``SystemError`` in Python 3.11
+            stream, data = await anext(self._output)
+        except StopAsyncIteration:
+            return "stdout", b""
         return ("stdout", data.replace(b"\n", b"\r\n")) if self._tty else (stream, data)
 
     async def read(self) -> bytes:

@@ -191,7 +191,7 @@ def services_table() -> TableSpec[Service]:
                 8,
                 lambda row, ctx: f"{row.running}/{row.desired}",
                 sort=lambda row, ctx: row.running,
-                sort_key="R",
+                sort_key="C",
                 descending=True,
             ),
             Column("age", "AGE", 4, lambda row, ctx: "12s"),

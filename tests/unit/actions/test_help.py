@@ -156,7 +156,7 @@ def test_keys_doc_lists_every_action() -> None:
     for action in actions_for(tables):
         if not action.id.startswith("sort.services."):
             assert f"`{action.id}`" in text
-    assert "| Services | `N` name, `R` replicas |" in text
+    assert "| Services | `N` name, `C` replicas |" in text
 
 
 def test_page_keys_come_first_and_shadowed_keys_are_hidden() -> None:

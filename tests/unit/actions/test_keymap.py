@@ -247,9 +247,9 @@ def test_read_only_session_refuses_write_actions() -> None:
 
 
 def test_sort_keys_come_from_the_columns() -> None:
-    # GIVEN a table whose column asks for R WHEN R is pressed in it THEN it sorts by that column
+    # GIVEN a table whose column asks for C WHEN C is pressed in it THEN it sorts by that column
     keymap = Keymap(actions_for({"services": services_table()}))
-    action = keymap.resolve("shift+r", view="services", kind=Kind.SERVICE)
+    action = keymap.resolve("shift+c", view="services", kind=Kind.SERVICE)
     assert action is not None
     assert action.id == "sort.services.replicas"
 
