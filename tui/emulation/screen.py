@@ -25,6 +25,10 @@ _BLANK = _DEFAULTS + "\x1b[r\x1b[4l\x1b(B\x0f\x1b[?25h\x1b[H\x1b[2J\x1b7"
 #: How a dump ends if the pen, the margins, the character set and the modes that affect printing are the defaults.
 _ORDINARY = re.compile(r"\x1b\[m\x9b\d+;\d+H\x1b\[0m(\x9b\?25l)?(\x9b\?1h)?\Z")
 _DUMPED = re.compile(r"(\x1b\[[0-9;:?]*[@-~]|\x1b[()]?.|\r\n|[\x0e\x0f])")
+_PEN = re.compile(r"\x1b\[[0-9;:]*m")
+_BACKGROUND = re.compile(r";(?:4[0-7]|10[0-7]|48:[0-9:]+)(?=[;m])")
+#: A line feed or a run of text, either of which can scroll; or else any other sequence or control character.
+_PIECES = re.compile(rf"((?:\r|{_PEN.pattern})?(?:\n|[^\x00-\x1f]+))|(\x1b\[[0-?]*[ -/]*.|\x1b[ -/]*.|.)", re.DOTALL)
 _REPEAT = re.compile(r"(.)\x1b\[(\d+)b")
 
 
@@ -52,6 +56,7 @@ class Screen:
         self.cursor = (0, 0, True)
         """Column, row and visibility after the last ``guarded`` block."""
         self.panics = 0
+        self._styled = False
         self._vt = Vt(columns, rows, 0)
         self._lines = self._vt.view()
         self._rows: dict[int, str] = {}
@@ -125,11 +130,31 @@ class Screen:
 
     def write(self, text: str, *, keep: bool = True) -> int:
         """Passes text and whole sequences to avt. Returns how many rows scrolled off; ``keep`` saves them."""
-        changed, scrolled = self._vt.feed_str(text)
-        self._changed.update(changed)
+        pens = _PEN.findall(text) if "\x1b" in text else []
+        split = (pens or self._styled) and not self.alternate
+        self._styled = pens[-1] not in ("\x1b[m", "\x1b[0m") if pens else self._styled
+        scrolled: list[Line] = []
+        for scrolls, other in _PIECES.findall(text) if split else [("", text)]:
+            changed, lines = self._vt.feed_str(scrolls or other)
+            self._changed.update(changed)
+            scrolled += lines
+            if lines and scrolls:
+                self._clean_new_row(wrapped=scrolls[-1] != "\n")
         if scrolled and keep:
             self._keep(scrolled)
         return len(scrolled)
+
+    def _clean_new_row(self, *, wrapped: bool) -> None:
+        """avt fills a row that scrolls in with the whole pen, so an underline would run on to the edge.
+
+        As in tmux, the row keeps the background after a line feed, and nothing after a wrap.
+        """
+        cursor, columns = self._vt.cursor, self.size[0]
+        line = self._vt[cursor.row]
+        if cursor.col < columns and not line[columns - 1].pen.is_default():
+            pen = _PEN.findall(row_of(line))[-1]
+            erase = "m\x1b[K" if wrapped else "".join(_BACKGROUND.findall(pen)) + "m\x1b[2K"
+            self._vt.feed_str(f"\x1b[0{erase}{pen}")
 
     def combine(self, mark: str) -> None:
         """Adds a zero-width character to the cell before the cursor, or drops it unless it is a visible mark."""
