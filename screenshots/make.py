@@ -59,6 +59,8 @@ FILLED = (
 )
 #: Traces from webapp1 to the first suggested target, its database.
 TRACED = ("slash", *"webapp1", "enter", "T", "enter")
+#: Opens a log and a shell in the dock.
+DOCKED = ("G", "underscore", "colon", *"exec webapp1", "enter", *"env", "enter")
 #: Texts that a page shows while it is loading.
 BUSY = ("testing each hop", "checking ", "querying ", "waiting for the engine", "contacting ", "loading ")
 SHOTS: tuple[Shot, ...] = (
@@ -88,6 +90,8 @@ SHOTS: tuple[Shot, ...] = (
     Shot("topology-80x24", "topology", size=SMALL),
     Shot("events-160x48", "events"),
     Shot("logs-160x48", "services", ("slash", *"shop_api", "enter", "l")),
+    Shot("dock-160x48", "services", DOCKED),
+    Shot("dock-80x24", "services", DOCKED, SMALL),
     Shot("yaml-160x48", "services", ("slash", *"shop_api", "enter", "y", "slash", *"pool")),
     Shot("help-160x48", "services", ("question_mark",)),
     Shot("command-80x24", "services", ("colon", *"net"), SMALL),
@@ -111,11 +115,11 @@ SHOTS: tuple[Shot, ...] = (
 class Contexts:
     """Opens every docker context on the demo cluster."""
 
-    def __init__(self, open_session: Callable[[str], Session]) -> None:
+    def __init__(self, open_session: Callable[[str], Session], dock: bool) -> None:
         self._open = open_session
         self.history = CommandHistory()
         self.alarms = AlarmSettings()
-        self.tools_image = ""
+        self.tools_image, self.dock = "", dock
         self.columns: dict[str, tuple[str, ...]] = {}
 
     def context(self, name: str) -> Session:
@@ -170,7 +174,7 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
     *others, first = shot.contexts
     app = DnetApp(
         session(first),
-        Contexts(session),
+        Contexts(session, shot.name.startswith("dock")),
         Keymap(ACTIONS),
         start=Location(shot.view),
         appearance=Appearance(choice=shot.choice, ascii=shot.ascii),

@@ -2,30 +2,42 @@
 
 from __future__ import annotations
 
-import pytest
-
-from backends.api import ExecSession
 from tests.contract.test_one_off import copies
 from tests.tui.test_changing_app import stage
-from tui.app import shell
-from tui.terminal.handover import HandoverEnd
+from tests.tui.test_dock_app import PREFIX, docked, run
 
 
-async def test_command_runs_after_the_plan_and_the_copy_is_removed(monkeypatch: pytest.MonkeyPatch) -> None:
-    output: list[bytes] = []
-
-    async def read_all(_: object, session: ExecSession, *args: object, **more: object) -> tuple[HandoverEnd, int]:
-        output.append(await session.read())
-        return HandoverEnd(), await session.wait()
-
-    monkeypatch.setattr(shell, "_run_in_terminal", read_all)
-    async with stage() as s:
+async def test_command_runs_after_the_plan_and_the_copy_is_removed_with_its_pane() -> None:
+    async with docked() as s:
         await s.line("run-copy observe_node-exporter -- echo hello")
         await s.see("path /proc at /host/proc, read-only")
         assert copies(s.server) == []
         await s.pilot.press("y")
+        await s.see("exited with code 0")
+        await s.see("\nhello")
+        assert len(copies(s.server)) == 1
+        await s.pilot.press(PREFIX, "w", "y")
         await s.until(lambda: s.outcomes == ["done", "done"], "the removal")
-        assert (output, copies(s.server)) == ([b"hello\r\n"], [])
+        assert copies(s.server) == []
+
+
+async def test_copy_outlives_its_shell_and_is_removed_on_quit() -> None:
+    async with docked() as s:
+        await s.line("run-copy observe_node-exporter")
+        await s.see("Run a copy of")
+        await s.pilot.press("y")
+        await s.see("IN SHELL")
+        await run(s, "exit")
+        await s.see("SHELL ENDED")
+        await s.pilot.press(PREFIX, "x")
+        await s.see("IN SHELL")
+        assert len(copies(s.server)) == 1
+        exits = []
+        s.app.exit_callback = lambda _: exits.append(copies(s.server))
+        await s.pilot.press(PREFIX, "ctrl+q")
+        await s.see("the copy removed")
+        await s.pilot.press("y")
+        await s.until(lambda: exits == [[]], "the exit")
 
 
 async def test_key_shows_the_plan_and_production_asks_for_the_name() -> None:

@@ -177,7 +177,21 @@ class OpenClusters:
 
     def quit(self) -> None:
         """Quits, asking first if any cluster has a change in progress or a form that is partly filled in."""
-        confirm_leaving(self.current, self.all, self._app.exit, quitting=True)
+        confirm_leaving(self.current, self.all, self._exit, quitting=True)
+
+    def _exit(self) -> None:
+        """Exits. Temporary copies are removed first, so that the user sees the error if that fails."""
+        closing = [one.close_shell(shell) for one in self.all for shell in tuple(one.shells) if shell.one_off]
+
+        async def exit_when_removed() -> None:
+            if not any(await asyncio.gather(*closing, return_exceptions=True)):
+                self._app.exit()
+
+        if closing:
+            self.current.hint("removing the temporary copies")
+            self.current.start_task(exit_when_removed(), "quit")
+        else:
+            self._app.exit()
 
     async def aclose(self) -> None:
         for timer in filter(None, (self._header_timer, self._freeze_timer)):

@@ -191,21 +191,23 @@ class Dock:
             self.close(tab)
             return
         asker = asker or self._workspace
-        text = "This removes the temporary task." if shell.one_off else f"This ends {shell.command}, which is running."
+        text = "This removes the copy." if shell.one_off else f"This ends {shell.command}, which is running."
         title = f"Close the shell in {shell.target.title}?"
         prompt = YesNo(asker, title, (text,), "close", lambda yes: self.close(tab) if yes else None)
         prompt.names_cluster = asker is self._workspace
         asker.open_dialog(prompt)
 
     def close(self, tab: Tab) -> None:
-        if tab not in self.tabs:
-            return
+        if tab.terminal is not None:
+            self._workspace.close_shell(tab.terminal.shell)
+        else:
+            self.remove(tab)
+
+    def remove(self, tab: Tab) -> None:
         if tab is self.current and self.focus is not Focus.PAGE:
             self._set_focus(Focus.MENU if len(self.tabs) > 1 else Focus.PAGE)
         self.tabs.remove(tab)
         self._recent.remove(tab)
-        if tab.terminal is not None:
-            self._workspace.close_shell(tab.terminal.shell)
         tab.page.close()
         tab.page.remove()
         self.arrange()

@@ -18,13 +18,14 @@ from backends.state.relations import relations
 from tui.actions.exec_targets import ExecTarget, exec_targets, tasks_unlisted
 from tui.details.container import container_name
 from tui.details.objects import is_connected, name_of
-from tui.emulation.shell import Shell, ShellEnd, ShellTarget, TemporaryTask
+from tui.emulation.shell import Shell, ShellEnd, ShellTarget
 from tui.screens.tasks import wait_until
 from tui.terminal.handover import discard_input, hand_over, raw, wait_for_enter, window
 from tui.terminal.pipes import write_all
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
+    from backends.change.run.one_off import OneOff
     from tui.app.workspace import Workspace
 
 #: Seconds to wait for the list of a service's tasks.
@@ -104,6 +105,7 @@ async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecReque
     task = await start_one_off(workspace, service, request)
     if task is None:
         raise _Cancelled
+    workspace.typed_ahead.start()  # what was typed so far may have been meant for the plan
     target = ShellTarget(
         key=service,
         request=request,
@@ -116,7 +118,7 @@ async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecReque
         await _open(workspace, target, docked=docked, one_off=task)
     except BaseException:
         if not any(shell.one_off is task for shell in workspace.shells):
-            await task.remove()
+            await task.clean_up()
         raise
 
 
@@ -183,7 +185,7 @@ async def _open(
     target: ShellTarget,
     *,
     docked: bool,
-    one_off: TemporaryTask | None = None,
+    one_off: OneOff | None = None,
     into: Shell | None = None,
 ) -> None:
     """Starts a shell and shows it. ``into`` is an ended shell whose pane it takes over."""

@@ -644,8 +644,8 @@ class Workspace:
         self.typed_ahead.start()
         self._shell_task = self.start_task(work(), "shell")
 
-    def close_shell(self, shell: Shell, report: Callable[[], None] = lambda: None) -> None:
-        """Ends a shell in the background, since that takes a moment. Then calls ``report``."""
+    def close_shell(self, shell: Shell, report: Callable[[], None] = lambda: None) -> asyncio.Task[None]:
+        """Removes a shell's tab and ends the shell in the background, since that takes a moment; then reports."""
 
         async def close() -> None:
             try:
@@ -654,10 +654,11 @@ class Workspace:
                 self._closing_shells.discard(shell)
             report()
 
-        if shell in self.shells:
-            self.shells.remove(shell)
-            self._closing_shells.add(shell)
-            self.start_task(close(), "close the shell")
+        self.shells = [one for one in self.shells if one is not shell]
+        self._closing_shells.add(shell)
+        if self._dock and (tab := self._dock.tab_of(shell)) is not None:
+            self._dock.remove(tab)
+        return self.start_task(close(), "close the shell")
 
     @property
     def all_shells(self) -> Sequence[Shell]:

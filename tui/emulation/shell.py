@@ -8,12 +8,15 @@ import itertools
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Protocol
+from typing import TYPE_CHECKING
 
 from backends.api import ExecRequest, ExecSession
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import Key, Kind
 from tui.emulation.emulator import FEED_SLICE, Emulator, EmulatorMissing
+
+if TYPE_CHECKING:
+    from backends.change.run.one_off import OneOff
 
 #: Seconds to wait for the exit code, since the engine may be unreachable.
 EXIT_CODE_TIMEOUT = 3.0
@@ -70,12 +73,6 @@ class ShellEnd:
         return f"exited with code {self.code}" + (f", {_MEANING[self.code]}" if self.code in _MEANING else "")
 
 
-class TemporaryTask(Protocol):
-    async def open(self, request: ExecRequest) -> ExecSession: ...
-
-    async def remove(self) -> None: ...
-
-
 class Shell:
     """Reads an exec session's output into an emulator, and sends it input, in tasks of its own.
 
@@ -83,7 +80,7 @@ class Shell:
     library is not installed, and ``no_emulator`` then says so.
     """
 
-    def __init__(self, target: ShellTarget, one_off: TemporaryTask | None = None) -> None:
+    def __init__(self, target: ShellTarget, one_off: OneOff | None = None) -> None:
         self.id, self.target = next(_ids), target
         self.emulator: Emulator | None = None
         self.no_emulator = ""
@@ -160,7 +157,7 @@ class Shell:
         await asyncio.shield(self._closing)
 
     async def _close(self) -> None:
-        await asyncio.gather(self._disconnect(), *([self.one_off.remove()] if self.one_off is not None else []))
+        await asyncio.gather(self._disconnect(), *([self.one_off.clean_up()] if self.one_off is not None else []))
 
     async def _disconnect(self) -> None:
         for task in self._tasks:

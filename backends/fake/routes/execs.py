@@ -14,7 +14,7 @@ from backends.fake.probe import pings
 from backends.fake.profiles import profile_of
 from backends.fake.shell.commands import COMMANDS, ShellState
 from backends.fake.shell.files import Files
-from backends.fake.shell.shell import Exit, Shell
+from backends.fake.shell.shell import Exit, FakeShell
 
 #: An exec with this variable simulates a debug shell: the node's programs in the container's network namespace.
 NODE_TOOLS = "DNET_NODE_TOOLS=1"
@@ -143,7 +143,7 @@ async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int
         ),
         pings=lambda address: pings(api.world, api.host, container, address),
     )
-    shell = Shell(session, pipe)
+    shell = FakeShell(session, pipe)
     try:
         if name not in profile.shells:
             code = await shell.run_argv(execution.argv)

@@ -111,7 +111,7 @@ class Exit(Exception):
         self.code = code
 
 
-class Shell:
+class FakeShell:
     """Command interpreter for one shell session."""
 
     def __init__(self, session: ShellState, terminal: Terminal) -> None:

@@ -90,7 +90,7 @@ def test_help_starts_with_the_focused_list() -> None:
         "List",
         "Program",
         "Filter",
-        "Shell",
+        "Dock, after ^]",
         "Symbols",
     ]
     assert [(row.key, row.text) for row in groups[0].rows[:4]] == [

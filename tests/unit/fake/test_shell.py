@@ -7,7 +7,7 @@ import pytest
 from backends.fake.profiles import profile_of
 from backends.fake.shell.commands import ShellState
 from backends.fake.shell.files import Files
-from backends.fake.shell.shell import Shell
+from backends.fake.shell.shell import FakeShell
 from tests.fake.clock import FixedClock
 from tests.fake.scenario import open_scene
 
@@ -29,7 +29,9 @@ class ScriptedTerminal:
         return self._keys.pop(0) if self._keys else b""
 
 
-def shell(terminal: ScriptedTerminal, name: str = "sh", *, tty: bool = False, name_prefix: str = "webapp1") -> Shell:
+def shell(
+    terminal: ScriptedTerminal, name: str = "sh", *, tty: bool = False, name_prefix: str = "webapp1"
+) -> FakeShell:
     scene = open_scene("quiet", clock=FixedClock())
     host = scene.world.hosts["manager-1"]
     container = next(c for c in host.containers.values() if c["Name"].startswith(f"/{name_prefix}"))
@@ -44,7 +46,7 @@ def shell(terminal: ScriptedTerminal, name: str = "sh", *, tty: bool = False, na
         size=lambda: (80, 24),
         resolve=lambda n: names.get(n, ""),
     )
-    return Shell(session, terminal)
+    return FakeShell(session, terminal)
 
 
 async def run(script: str) -> tuple[int, str]:
