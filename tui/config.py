@@ -616,7 +616,7 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
     return replace(config, **{name: getattr(overrides, name) for name in table if name not in invalid})
 
 
-_SWITCHED = ("ascii", "slow_link", "readonly", "mouse", "ssh")
+_SWITCHED = ("ascii", "slow_link", "readonly", "mouse", "dock", "ssh")
 _BOOLS = dict.fromkeys(("1", "yes", "y", "true", "on"), True) | dict.fromkeys(("0", "no", "n", "false", "off"), False)
 
 
