@@ -15,7 +15,10 @@ from tests.fidelity.reference import Reference
 from tests.fidelity.scripts import SCRIPTS, SIZES
 from tests.fidelity.widget import draw
 
-GROWN = "When a resize makes room, tmux brings rows back from its scrollback. We leave them there."
+GROWN = (
+    "When a resize makes room, tmux rewraps its scrollback and brings rows back from it. We do so only if the screen"
+    " was full, and only with rows that need no rewrapping."
+)
 NARROWED = (
     "When narrowing makes lines wrap, even lines that were erased since, tmux pushes the top rows into its scrollback."
     " We use the empty rows below the cursor first."

@@ -7,10 +7,11 @@ import re
 import unicodedata
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from itertools import takewhile
 
 from avt import Line, Vt
 
-from tui.emulation.rows import WRAPS, cell_width, printable, row_of
+from tui.emulation.rows import WRAPS, cell_width, cells, printable, row_of
 from tui.emulation.scrollback import Scrollback
 from tui.text.clean import MAX_MARKS
 
@@ -202,7 +203,7 @@ class Screen:
         self.write("\x1b[H" + "\r\n".join(lines[-rows:]))
 
     def resize(self, columns: int, rows: int) -> None:
-        self.size = columns, rows
+        was_full, self.size = self.position()[1] == self.size[1] - 1, (columns, rows)
         self._changed.update(self._rows, range(rows))
         self._keep(self._vt.resize(columns, rows)[1])
         if self.alternate:
@@ -210,6 +211,23 @@ class Screen:
             alternate = self._vt.dump().partition(_ALTERNATE)[2]
             self.write("\x1b[?1049l")
             self.write("\x1b[?1049h" + _BLANK + alternate)
+        elif was_full and _ORDINARY.search(self._vt.dump()[-48:]):
+            self._bring_back()
+
+    def _bring_back(self) -> None:
+        """Fills the rows that a resize has freed from the scrollback, so that a zoomed pane shows more output."""
+        x, y = self.position()
+        free = takewhile(lambda line: not line.text.strip(), reversed(self._vt.view()[y + 1 :]))
+        painted: list[str] = []
+        for _, row in zip(free, reversed(self.scrollback.rows), strict=False):
+            texts, wraps = cells(row)[0], row.endswith(WRAPS)
+            has_marks = any(len(text) > 1 for text in texts)
+            if has_marks or len(texts) > self.size[0] or (wraps and (not painted or len(texts) < self.size[0])):
+                break  # it cannot be reproduced
+            painted.append(row.removesuffix(WRAPS) + ("\x1b[m \r" if wraps else "\x1b[m\r\n"))
+        if painted:
+            self.scrollback.drop_newest(len(painted))
+            self.write(f"\x1b[{len(painted)}T\x1b[H{''.join(reversed(painted))}\x1b[{y + len(painted) + 1};{x + 1}H")
 
     def dump(self) -> str:
         """Returns avt's dump of its state, rewritten in sequences that every terminal knows and with safe text."""

@@ -32,6 +32,10 @@ class Scrollback:
         while self._bytes > MAX_BYTES and self.rows:
             self._drop(min(len(self.rows), 16))
 
+    def drop_newest(self, count: int) -> None:
+        self._bytes -= _size(self.rows[-count:])
+        del self.rows[-count:]
+
     def clear(self) -> None:
         self._drop(len(self.rows))
 

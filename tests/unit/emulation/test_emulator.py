@@ -288,3 +288,11 @@ def test_ten_million_random_bytes(capfd: pytest.CaptureFixture[str]) -> None:
                 text = draw_row(row, ((3, 4, "!"),), rng.randint(0, 2), width, rng.choice(painters)).text
                 assert (cell_len(text), text.isprintable(), plain(row).isprintable()) == (width, True, True), row
     assert capfd.readouterr() == ("", "")
+
+
+def test_growing_brings_rows_back_from_the_scrollback() -> None:
+    emulator = fed("one\r\n\x1b[31m" + "x" * 25 + "\x1b[m\r\nthree\r\nfour\r\nfive\r\n$ ")
+    before = everything(emulator)
+    emulator.resize(20, 8)
+    assert [plain(row) for row in screen(emulator)] == ["one", "x" * 20, "x" * 5, "three", "four", "five", "$", ""]
+    assert (emulator.cursor, everything(emulator)) == ((2, 6, True), before)
