@@ -8,11 +8,13 @@ from collections.abc import AsyncIterator
 import pytest
 from textual import events
 
+from backends.api import ExecRequest
 from backends.engine.exec import HijackedExec
 from tests.tui.stage import SlowTypingClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.dock import Focus
 from tui.frame.dock import News
+from tui.locations import Location
 from tui.screens.yes_no import YesNo
 
 PREFIX = "ctrl+right_square_bracket"
@@ -97,7 +99,7 @@ async def test_shell_keeps_its_state_while_the_user_is_elsewhere() -> None:
 async def test_program_sees_the_size_of_its_pane() -> None:
     async with docked((80, 24)) as s:
         await open_shell(s)
-        for keys, size in (((), "10 80"), ((PREFIX, "f"), "19 80"), ((PREFIX, "f", PREFIX, "minus", "enter"), "7 80")):
+        for keys, size in (((), "10 80"), ((PREFIX, "f"), "21 80"), ((PREFIX, "f", PREFIX, "minus", "enter"), "7 80")):
             await s.pilot.press(*keys)
             await s.see("80×" + size.split()[0])
             await s.until(lambda: not s.app.workspace.shells[0]._resized.is_set(), "the resize")
@@ -253,7 +255,7 @@ async def test_mouse_focuses_resizes_zooms_and_closes() -> None:
         await s.until(lambda: dock.strip.region.y == 12, "the larger dock")
         await click_on("zoom")
         await s.gone("━━ Services")
-        await s.until(lambda: dock.strip.region.y == 2, "the zoomed pane")
+        await s.until(lambda: dock.strip.region.y == 0, "the zoomed pane")
         await click_on("close")
         await s.until(lambda: len(dock.tabs) == 1, "one tab")
 
@@ -268,3 +270,43 @@ async def test_shell_is_usable_at_any_size(size: tuple[int, int]) -> None:
         await s.until(lambda: "fine" in s.app.workspace.page.text(), "the output")
         await s.pilot.press(PREFIX, "escape")
         await s.see("Services")
+
+
+async def test_returning_to_a_shell_that_has_ended_meanwhile_is_harmless() -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await s.pilot.press(PREFIX, "escape")
+        s.app.workspace.shells[0].send(b"exit\r")
+        await s.see("exited with code 0")
+        await s.pilot.press(PREFIX, *"pwd", "enter", *"hr")
+        assert s.app.workspace.shell_with_keys is not None
+
+
+async def test_escape_in_the_same_batch_as_x_frees_the_keyboard() -> None:
+    async with docked() as s:
+        workspace = s.app.workspace
+        workspace.run_shell(workspace.page.targets[0], ExecRequest())
+        workspace.cancel_shell()
+        await s.pilot.press("2")
+        assert workspace.location.view == "nodes"
+
+
+async def test_late_navigation_leaves_the_keyboard_in_the_dock() -> None:
+    async with docked() as s:
+        workspace = s.app.workspace
+        workspace.prompts.set_origin()
+        await s.pilot.press("underscore", PREFIX)
+        workspace.go(Location("nodes"))
+        assert (workspace.location.view, workspace.pages.location.view) == ("logs", "nodes")
+
+
+async def test_quitting_from_the_dock_warns_about_a_form() -> None:
+    async with docked() as s:
+        await s.pilot.press("underscore", "n", *"nginx", PREFIX, "ctrl+q")
+        await s.see("Quit?")
+
+
+async def test_log_opened_from_a_full_size_page_is_visible() -> None:
+    async with docked((80, 24)) as s:
+        await s.pilot.press("G", "d", "l")
+        await s.see("lines buffered")

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
+
+from backends.change.run.one_off import OneOff
 from tests.contract.test_one_off import copies
 from tests.tui.test_changing_app import stage
 from tests.tui.test_dock_app import PREFIX, docked, run
@@ -49,3 +52,19 @@ async def test_key_shows_the_plan_and_production_asks_for_the_name() -> None:
         await s.pilot.press("escape")
         await s.until(lambda: s.outcomes == ["cancelled"], "the cancellation")
         assert copies(s.server) == []
+
+
+async def test_quitting_while_a_copy_starts_removes_it(monkeypatch) -> None:
+    async def never(*_: object) -> None:
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(OneOff, "_task", never)
+    async with docked() as s:
+        await s.line("run-copy observe_node-exporter")
+        await s.see("Run a copy of")
+        await s.pilot.press("y")
+        await s.until(lambda: bool(copies(s.server)), "the copy")
+        exits = []
+        s.app.exit_callback = lambda _: exits.append(copies(s.server))
+        await s.pilot.press("ctrl+q")
+        await s.until(lambda: exits == [[]], "the exit")

@@ -162,7 +162,9 @@ async def test_only_an_unexpected_end_holds_the_terminal(terminal) -> None:
             assert (text in real.notice, real.handed_over) == (held, held)
             real.enter.set()
             await real.s.until(lambda: real.program.closed and not real.s.app.workspace.shell_active, "the app")
-            assert not real.s.app.workspace.has_dock
+            assert len(real.s.app.workspace.shells) == held
+            for shell in real.s.app.workspace.shells:
+                await real.s.app.workspace.close_shell(shell)
             real.s.app.main.toast.hide()
 
 
@@ -175,7 +177,7 @@ async def test_notice_of_a_lost_connection_is_sanitized(terminal) -> None:
         assert "ctrl+] or enter" in real.notice
         assert "\x1b[31m" not in real.notice
         real.enter.set()
-        await real.s.see("was lost")
+        await real.s.see("bash lost its connection: no response")
 
 
 async def test_next_shell_can_open_while_the_last_is_still_closing(terminal) -> None:

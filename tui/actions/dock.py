@@ -7,7 +7,7 @@ from functools import partial
 from tui.actions.handlers import CallHandler, OpenHandler, page_key, program_command
 from tui.actions.keys.modes import PREFIX, mode_action
 from tui.actions.spec import ActionSpec
-from tui.actions.views import LIST_IDS
+from tui.actions.views import DOCKABLE_IDS, LIST_IDS
 
 _menu = partial(mode_action, "dock", low_priority=True)
 
@@ -34,7 +34,7 @@ DOCK: tuple[ActionSpec, ...] = (
         ),
         keys=("underscore",),
         low_priority=True,
-        views=LIST_IDS | {"logs"},
+        views=LIST_IDS | DOCKABLE_IDS,
         group="Panes",
         run=CallHandler("dock.add"),
     ),
@@ -43,7 +43,7 @@ DOCK: tuple[ActionSpec, ...] = (
     *(_menu(f"tab-{n}", f"tab {n}", f"Goes into tab {n}.", str(n), shared="go into that tab") for n in range(1, 10)),
     _menu("enter", "back in", "Goes into the current tab.", "enter", footer=2),
     _menu("leave", "list", "Goes to the list.", "escape"),
-    _menu("zoom", "zoom", "Shows the pane in place of the list, or beside it again.", "f", "z", footer=3),
+    _menu("zoom", "zoom", "Shows the pane on the full screen, or beside the list again.", "f", "z", footer=3),
     _menu("close", "close", "Closes the tab. Asks first if its shell is running.", "w", footer=4),
     _menu(
         "shell",
@@ -72,6 +72,7 @@ DOCK: tuple[ActionSpec, ...] = (
         help="Lists the shells in the docks of all clusters.",
         verb="sessions",
         aliases=("shells",),
+        low_priority=True,
         run=OpenHandler("sessions"),
     ),
     page_key("sessions.open", "go to shell", "Goes to the shell's pane.", "enter", footer=1),

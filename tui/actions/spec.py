@@ -55,7 +55,7 @@ class Ui(Protocol):
         """
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
-        """Hands the terminal to a command in a container or on a node, and resumes when it exits.
+        """Opens a shell or runs a command in a container or on a node, on the real terminal or in the dock.
 
         For a service, it first loads the replicas, and lets the user choose if there are several. With
         ``one_off``, the command runs in a temporary copy of the service instead.
@@ -179,7 +179,8 @@ class ActionSpec:
     shared: str = ""
     """Label of a footer hint shared with other actions, such as ``choose`` for both the up and the down key."""
     low_priority: bool = False
-    """Whether the action gives up its default key when the user binds that key to another action.
+    """Whether the action gives up its default key when the user binds that key to another action, and its
+    verb when a custom command has that name.
 
     Set on actions added after the first release, so that existing configurations stay valid.
     """

@@ -132,5 +132,7 @@ LIST_IDS = frozenset(view.id for view in (*LISTS, *INNER))
 TABLE_IDS = LIST_IDS - {"overview", "topology"}
 #: Ids of all pages.
 PAGE_IDS = frozenset(view.id for view in PAGES)
+#: IDs of the views that can move to the dock.
+DOCKABLE_IDS = frozenset({"logs", "events", "capture", "rollout"})
 #: IDs of the text pages, searchable with ``/``, ``n`` and ``N``.
 TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "all", "trace", "terminal"})

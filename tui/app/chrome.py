@@ -32,7 +32,7 @@ class Chrome:
     def __init__(self, app: DnetApp) -> None:
         self._app = app
         self.context_bar, self.tab_bar, self.footer_bar = Bar(id="context"), Bar(id="tabs"), Bar(id="footer")
-        self._status: Line = ()
+        self.status: Line = ()
         self._timer: Timer | None = None
 
     def update(self) -> None:
@@ -62,7 +62,7 @@ class Chrome:
     def header(self) -> None:
         workspace = self._app.workspace
         ctx, total = workspace.ctx, workspace.cluster.events.total
-        if workspace.pane_layout.events or workspace.location.view == "events":
+        if workspace.page_layout.events or workspace.location.view == "events":
             workspace.seen_events = total
         content = header(
             ctx,
@@ -79,7 +79,7 @@ class Chrome:
     def show_status(self, text: str, *, done: bool = True) -> None:
         """Shows a message at the right of the tab bar for a few seconds, with a check mark if ``done``."""
         mark = (f" {sym('check')} " if done else " ", "ok")
-        self._status = line(mark, (text, "strong bold" if done else ""), " ") if text else ()
+        self.status = line(mark, (text, "strong bold" if done else ""), " ") if text else ()
         self._draw_status()
         if self._timer is not None:
             self._timer.stop()
@@ -87,11 +87,13 @@ class Chrome:
 
     def _clear_status(self) -> None:
         self._timer = None
-        self._status = ()
+        self.status = ()
         self._draw_status()
 
     def _draw_status(self) -> None:
         self._tabs()
+        if self._app.workspace.has_dock:
+            self._app.workspace.dock.show_strip()
         if self._app.workspace.dialog.has_keys:
             self.footer()
 
@@ -101,8 +103,8 @@ class Chrome:
         active = _tab_of(place.view, place.scope[0].kind if place.scope else None)
         if place.view == "form" and not place.scope:
             active = _list_of(place.argument)
-        right = [BarItem(self._status)] if self._status else []
-        self.tab_bar.show(tab_items(active, workspace.size.width, line_width(self._status)), right)
+        right = [BarItem(self.status)] if self.status else []
+        self.tab_bar.show(tab_items(active, workspace.size.width, line_width(self.status)), right)
 
     # Footer
 
@@ -120,7 +122,7 @@ class Chrome:
             workspace.prompt_pane.show_keys(self.footer_bar)
             return
         if workspace.dialog.has_keys:
-            workspace.dialog.show_keys(self.footer_bar, self._status)
+            workspace.dialog.show_keys(self.footer_bar, self.status)
             return
         page = workspace.page
         if not page.is_attached:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -181,14 +181,15 @@ class OpenClusters:
 
     def _exit(self) -> None:
         """Exits. Temporary copies are removed first, so that the user sees the error if that fails."""
-        closing = [one.close_shell(shell) for one in self.all for shell in tuple(one.shells) if shell.one_off]
+        closing: list[Awaitable[None]] = [one.stop_opening_shells() for one in self.all if one.opening_shells]
+        closing += [one.close_shell(shell) for one in self.all for shell in tuple(one.shells) if shell.one_off]
 
         async def exit_when_removed() -> None:
             if not any(await asyncio.gather(*closing, return_exceptions=True)):
                 self._app.exit()
 
         if closing:
-            self.current.hint("removing the temporary copies")
+            self.current.hint("cleaning up")
             self.current.start_task(exit_when_removed(), "quit")
         else:
             self._app.exit()

@@ -17,8 +17,8 @@ from backends.api import Interest
 from backends.model import Kind
 from tui.actions.exec_targets import EXEC_KINDS
 from tui.actions.keys.footer import mode_footer
-from tui.actions.keys.modes import GLOBAL_ACTIONS, PREFIX
-from tui.actions.views import LIST_IDS
+from tui.actions.keys.modes import GLOBAL_ACTIONS
+from tui.actions.views import DOCKABLE_IDS, LIST_IDS
 from tui.bridge import Frame
 from tui.frame.dock import BESIDE_WIDTH, DockAreas, DockShape, News, TabLabel, dock_areas, is_too_low, strip_items
 from tui.frame.layout import Area, Layout, layout
@@ -37,8 +37,6 @@ if TYPE_CHECKING:
     from tui.emulation.emulator import Emulator
     from tui.emulation.shell import Shell
 
-#: The views that can move to the dock.
-_DOCKABLE = frozenset({"logs", "events", "capture", "rollout"})
 _LOG_KINDS = EXEC_KINDS | {Kind.STACK, Kind.PROJECT}
 #: Seconds that the cursor must rest on a row before a log follows it, and seconds between checks of the hidden tabs.
 FOLLOW_DELAY, NEWS_INTERVAL = 0.25, 0.5
@@ -149,8 +147,15 @@ class Dock:
         tab = next((one for one in self.tabs if one.follows == follows and _shows(one, location)), None)
         if tab is None:
             tab = self.add(make_page(location, self._host.table_of), follows=follows)
+        elif tab.page.ready:
+            self.show_in(tab, location)
         self.select(tab)
         return tab
+
+    def show_in(self, tab: Tab, location: Location) -> None:
+        tab.page.open(location, self._workspace.render_context())
+        tab.page.name_tab(self._workspace.ctx)
+        self.arrange()
 
     def add(self, page: Page, *, follows: bool = False) -> Tab:
         """Adds a tab. The caller must select it."""
@@ -204,6 +209,10 @@ class Dock:
             self.remove(tab)
 
     def remove(self, tab: Tab) -> None:
+        if tab not in self.tabs:
+            return
+        if tab.terminal is not None and self._workspace.shell_active:
+            self._workspace.cancel_shell()  # it may be about to take over this pane
         if tab is self.current and self.focus is not Focus.PAGE:
             self._set_focus(Focus.MENU if len(self.tabs) > 1 else Focus.PAGE)
         self.tabs.remove(tab)
@@ -215,13 +224,13 @@ class Dock:
     # Focus
 
     def enter(self, tab: Tab, *, browse: bool = False) -> None:
-        """Gives a tab the keyboard. For a shell that has ended, the dock's keys apply instead."""
+        """Gives a tab the keyboard. With ``browse``, the keys of a shell's tab act on its scrollback."""
         if self._workspace.shell_active:
             self._workspace.cancel_shell()  # it would take the keyboard when it opens
         self.select(tab)
         if tab.terminal is not None:
             tab.terminal.browse(browse)
-        self._set_focus(Focus.MENU if self._has_ended(tab) and not browse else Focus.PANE)
+        self._set_focus(Focus.PANE)
 
     def leave(self) -> None:
         if self.focus is not Focus.PAGE:
@@ -306,19 +315,21 @@ class Dock:
             self._set_focus(Focus.MENU)
         elif self.tabs:
             self.enter(self.current)
-        elif self._host.location.view in _DOCKABLE:
+        elif self._host.location.view in DOCKABLE_IDS:
             self._add_page()
         else:
-            key = self._workspace.keymap.key
-            self._workspace.hint(f"the dock is empty; {key('dock.add')} opens a log there, {key(PREFIX)} in a shell")
+            self._workspace.hint(f"the dock is empty; {self._workspace.keymap.key('dock.add')} opens a log there")
 
     def _add_page(self) -> None:
         workspace, target = self._workspace, next(iter(self._host.page.targets), None)
         if self.focus is not Focus.PAGE:
             workspace.hint("already in the dock")
-        elif self._host.location.view in _DOCKABLE and not self._host.shows_state:
-            tab = self.add(self._host.release())
-            self.select(tab)
+        elif self._host.location.view in DOCKABLE_IDS and not self._host.shows_state:
+            location = self._host.location
+            twins = [tab for tab in self.tabs if not tab.follows and _shows(tab, location)]
+            self.select(self.add(self._host.release()))
+            for tab in twins:
+                self.remove(tab)
         elif target is not None and target.kind in _LOG_KINDS:
             self.open(Location("logs", (target,)), follows=True)
         else:
@@ -422,7 +433,11 @@ class Dock:
     def _space(self) -> tuple[int, int]:
         """The size of the area that the page and the dock share."""
         width, height = self._workspace.size
-        return width, max(0, height - 2 - self._workspace.pane_layout.tabs)
+        return width, max(0, height - 1 - (0 if self._fills_screen else 1 + self._workspace.pane_layout.tabs))
+
+    @property
+    def _fills_screen(self) -> bool:
+        return self.shape.zoomed and self.focus is not Focus.PAGE
 
     @property
     def next_pane_size(self) -> tuple[int, int]:
@@ -443,8 +458,11 @@ class Dock:
         collapsed = self.focus is Focus.PAGE and (self.shape.collapsed or crowded or is_too_low(height))
         areas = dock_areas(width, height, replace(self.shape, collapsed=collapsed), len(self.tabs))
         visible = [tab for tab in self.tabs if tab in self._recent[: len(areas.panes)]]
-        for tab in {*visible, *self.visible}:
-            tab.news, _ = News.NONE, tab.page.news()  # the user has seen it
+        for tab in self.tabs:
+            if tab.page.ready and (tab in visible or tab in self.visible):
+                tab.news, _ = News.NONE, tab.page.news()  # the user has seen it
+        if workspace.on_screen or self._areas.page is None:
+            workspace.screen.show_bars(not self._fills_screen)
         if (areas, visible) != (self._areas, self.visible):
             self._areas, self.visible = areas, visible
             workspace.app.gather_frames()
@@ -463,7 +481,7 @@ class Dock:
                 tab.terminal.set_typing(tab.terminal is self.typed_into)
                 tab.terminal.view.update()
         (self._news_timer.resume if len(visible) < len(self.tabs) else self._news_timer.pause)()
-        self._show_strip()
+        self.show_strip()
         workspace.redraw_footer()
         workspace.watch_soon()
 
@@ -475,15 +493,19 @@ class Dock:
         placed |= {self.strip.id: areas.strip, self._edge.id: areas.edge, self._divider.id: areas.divider}
         return {id: Region(*area) for id, area in placed.items() if id and area is not None}
 
-    def _show_strip(self) -> None:
+    def show_strip(self) -> None:
         if self._areas.strip is None:
             return
         if self.focus is Focus.PAGE:
-            key = self._workspace.keymap.key(PREFIX) or ":dock"
+            key = self._workspace.keymap.dock_key
             right = [BarItem(((f" {key}", "strong bold"), (" dock ", "muted")), "dock:prefix")]
         else:
             buttons = (("unzoom" if self.shape.zoomed else "zoom", "zoom"), ("close", "close"))
             right = [BarItem(((f" {label} ", "muted"),), f"dock:{act}") for label, act in buttons]
+        if self._fills_screen:  # the header and the tab bar are hidden
+            cluster = ((f" {self._workspace.session.context} ", "strong bold"),)
+            status = self._workspace.screen.chrome.status
+            right = [BarItem(status)] if status else [BarItem(cluster), *right]
         labels = [
             TabLabel(
                 f"{tab.page.tab_name}{' (cursor)' if tab.follows else ''}",
@@ -518,7 +540,7 @@ class Dock:
         for tab in self.tabs:
             if tab not in self.visible and tab.page.ready and tab.news is not News.ERROR:
                 tab.news = max(tab.news, tab.page.news())
-        self._show_strip()
+        self.show_strip()
 
     def cursor_moved(self) -> None:
         if self._follow_timer is not None:
@@ -532,14 +554,12 @@ class Dock:
         key = next(iter(main.targets), None) if main.ready and not main.marked else None
         if tab is not None and key is not None and key.kind in _LOG_KINDS and tab.page.targets != (key,):
             location = Location("logs", (key,), tab.page.location.filter, since=tab.page.location.since)
-            tab.page.open(location, self._workspace.ctx)
-            tab.page.name_tab(self._workspace.ctx)
-            self.arrange()
+            self.show_in(tab, location)
 
 
 def _shows(tab: Tab, location: Location) -> bool:
     shown = tab.page.location
-    same = (shown.scope[-1:], shown.others) == (location.scope[-1:], location.others)
+    same = (shown.scope[-1:], shown.others, shown.argument) == (location.scope[-1:], location.others, location.argument)
     return shown.view == location.view and (same or tab.follows)
 
 

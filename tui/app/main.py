@@ -39,7 +39,6 @@ class MainScreen(SteadyScreen):
     DEFAULT_CSS = """
     MainScreen { layout: vertical; layers: base over toast; overflow: hidden; }
     MainScreen > Bar { height: 1; }
-    MainScreen.-low > #tabs { display: none; }
     """
 
     def __init__(self, app: DnetApp, keymap: Keymap) -> None:
@@ -95,8 +94,13 @@ class MainScreen(SteadyScreen):
             return
         self._reshaped = (width, height, self.detail_size)
         self.pane_layout = layout(width, height, self.detail_size)
-        self.set_class(not self.pane_layout.tabs, "-low")
+        self.show_bars(True)
         self.workspace.fit()
+
+    def show_bars(self, shown: bool) -> None:
+        """Shows the header and, if there is room, the tab bar. A zoomed pane takes their place."""
+        self.chrome.context_bar.display = shown
+        self.chrome.tab_bar.display = shown and self.pane_layout.tabs
 
     def set_focus(self, widget: Widget | None, scroll_visible: bool = True, from_app_focus: bool = False) -> None:
         """Focuses a widget, unless it belongs to a cluster in the background or to a page without the keyboard."""
@@ -236,6 +240,7 @@ class MainScreen(SteadyScreen):
         message.stop()
         workspace = self.workspace
         name, _, rest = message.act.partition(":")
+        workspace.prompts.set_origin()
         if name == "key":
             actions = self.keymap.actions_in(view=workspace.location.view, pane=workspace.page.pane)
             pressed = next((one.keys[0] for one in actions if one.keys and display(one.keys[0]) == rest), None)
@@ -247,6 +252,8 @@ class MainScreen(SteadyScreen):
             self.dnet.clusters.show_named(rest)
         elif name == "tab" or name in VIEWS:
             view = rest or name
+            if workspace.has_dock:
+                workspace.dock.leave()
             if view == "more":
                 names, current = [name for name, _ in tabs.MORE], workspace.nav.location.view
                 view = names[(names.index(current) + 1) % len(names)] if current in names else names[0]

@@ -101,7 +101,7 @@ class PageHost(PlannedWidget):
         filter, unmark the marked rows, or go up to the parent page.
         """
         workspace, page, current = self._workspace, self.page, self.location
-        if workspace.on_detail:
+        if page.pane == "detail":
             if page.pane_layout.only_detail:
                 workspace.screen.resize_detail(DETAIL_SIZES[0])
             page.focus_pane()

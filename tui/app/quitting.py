@@ -52,7 +52,7 @@ def confirm_leaving(
 def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
     """Returns warnings about the work that was already sent to the engine, and about the work that was not."""
     sent, dropped = workspace.active_changes.messages(workspace.joining())
-    dropped += filter(None, [workspace.page.unsent_warning])
+    dropped += filter(None, [workspace.pages.page.unsent_warning])
     copies = workspace.running_copies
     dropped += [f"{copy.label}: the copy will be cancelled and its partial data removed." for copy in copies]
     unanswered = [late.question for late in workspace.prompts.deferred]

@@ -64,7 +64,7 @@ def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
 
 @contextlib.contextmanager
 def _opening(workspace: Workspace) -> Iterator[None]:
-    """Cleans up after an attempt to open a shell, whether or not it opened."""
+    """Replaces the progress message if a shell does not open."""
     try:
         yield
     except _Cancelled:
@@ -72,10 +72,6 @@ def _opening(workspace: Workspace) -> Iterator[None]:
     except Exception:
         workspace.hint("")  # it is no longer opening
         raise
-    finally:
-        if workspace.typed_ahead.end():
-            workspace.hint("keys typed for the shell were dropped")
-            workspace.input_guard.interrupt()
 
 
 async def run_shell(
@@ -203,8 +199,8 @@ async def _open(
     session = await (one_off.open(request) if one_off is not None else _start(workspace, key, request))
     target = replace(target, request=request)
     command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
-    shell = into if into is not None and into in workspace.shells else Shell(target, one_off)
-    if shell is not into:
+    shell = into or Shell(target, one_off)
+    if into is None:
         workspace.shells.append(shell)
     shell.start(session, target, command)
     if docked and shell.emulator is not None:
@@ -276,7 +272,9 @@ async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSe
 
 
 async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> None:
-    """Hands the real terminal to a shell. Afterwards it goes to the dock if it still runs or came from there."""
+    """Hands the real terminal to a shell. Afterwards it is in the dock, unless it has never been there and the user
+    has ended it.
+    """
     tab = workspace.dock.tab_of(shell) if workspace.has_dock else None
     try:
         await _run_in_terminal(workspace, shell, greeting)
@@ -284,11 +282,11 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
         if tab is None:
             workspace.close_shell(shell)
         raise
-    if shell.emulator is not None and (shell.end is None or tab is not None):
+    if shell.emulator is not None and (shell.end is None or shell.end.unexpected or tab is not None):
         workspace.dock.select(workspace.dock.add_shell(shell, shell.emulator))
         workspace.dock.leave()
         if shell.end is None:
-            workspace.hint(f"the shell is in the dock; {workspace.keymap.prefix_label} returns to it")
+            workspace.hint(f"the shell is in the dock; {workspace.keymap.dock_key} returns to it")
         return
     if shell.end is None:
         workspace.show_toast(shell.no_emulator, "warn")

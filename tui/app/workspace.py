@@ -27,6 +27,7 @@ from tui.app.pages import PageHost
 from tui.app.prompting import PromptScheduler
 from tui.bridge import Bridge, Frame
 from tui.frame import states
+from tui.frame.input_guard import KEY_ORIGIN
 from tui.frame.layout import Layout
 from tui.frame.session import Session
 from tui.frame.tally import Tally
@@ -102,6 +103,8 @@ class Workspace:
         self.shells: list[Shell] = []
         """The shells in the dock, and the one that has the real terminal."""
         self._closing_shells: set[Shell] = set()
+        self.opening_shells: set[asyncio.Task[None]] = set()
+        """``_shell_task``, and its cancelled predecessors that are still removing a copy of a service."""
         self._dock: Dock | None = None
         self._watch_timer: Timer | None = None
         self._start_timer: Timer | None = None
@@ -217,6 +220,7 @@ class Workspace:
         for overlay in self.overlays:
             overlay.display = False
         if self._dock:
+            self._dock.leave()
             self._dock.arrange()
         self.watch_soon()
 
@@ -248,6 +252,7 @@ class Workspace:
         """Ends the shells, cancels running file copies and closes the connection to the cluster."""
         self._closed = True
         self.bridge.stop()
+        await self.stop_opening_shells()
         closing = [shell.close() for shell in (*self.shells, *self._closing_shells)]
         for error in filter(None, await asyncio.gather(*closing, return_exceptions=True)):
             _log.warning("cannot close a shell: %s", error)
@@ -424,27 +429,32 @@ class Workspace:
     def on_detail(self) -> bool:
         return self.page.pane == "detail"
 
-    def go(self, location: Location, *, replace: bool = False) -> None:
-        docked = self._docked_page
-        if docked is not None and replace and location.view == docked.location.view:
-            docked.open(location, self.render_context())
-        elif location.view == "logs" and self.settings.dock:
-            self.dock.open(location)
-        else:
-            self._focus_main_page()
-            self.pages.go(location, replace=replace)
+    @property
+    def _user_navigates(self) -> bool:
+        """False for work that finishes after the user has moved on. It must not move the keyboard out of the dock."""
+        origin = KEY_ORIGIN.get()
+        return self.shell_with_keys is None and (origin is None or origin.number == self.input_guard.count)
 
-    def _focus_main_page(self) -> None:
-        """Leaves the dock, unless the user is typing in a shell while something else navigates."""
-        if self._dock and self.shell_with_keys is None:
-            self._dock.leave()
+    def go(self, location: Location, *, replace: bool = False) -> None:
+        docked = self._docked_page if self._user_navigates else None
+        if docked is not None and replace and location.view == docked.location.view:
+            self.dock.show_in(self.dock.current, location)
+        elif location.view == "logs" and self.settings.dock and self._user_navigates:
+            tab = self.dock.open(location)
+            if tab not in self.dock.visible or docked is not None:
+                self.dock.enter(tab)
+        else:
+            if docked is not None:
+                self.dock.leave()
+            self.pages.go(location, replace=replace)
 
     def back(self) -> None:
         if not self.cancel_shell():
-            (self.dock if self._docked_page and self.shell_with_keys is None else self.pages).back()
+            (self.dock if self._docked_page and self._user_navigates else self.pages).back()
 
     def history(self, step: int) -> None:
-        self._focus_main_page()
+        if self._dock:
+            self._dock.leave()
         self.pages.walk(step)
 
     def cursor_moved(self) -> None:
@@ -643,6 +653,24 @@ class Workspace:
             return
         self.typed_ahead.start()
         self._shell_task = self.start_task(work(), "shell")
+        self.opening_shells.add(self._shell_task)
+        self._shell_task.add_done_callback(self._shell_opened)
+
+    def _shell_opened(self, task: asyncio.Task[None]) -> None:
+        self.opening_shells.discard(task)
+        if task is self._shell_task:
+            self._drop_typed_ahead()
+
+    def _drop_typed_ahead(self) -> None:
+        if self.typed_ahead.end() and not self._closed:
+            self.hint("keys typed for the shell were dropped")
+            self.input_guard.interrupt()
+
+    async def stop_opening_shells(self) -> None:
+        """Cancels the shell that is opening, and waits until nothing is left of it."""
+        if self._shell_task is not None:
+            self._shell_task.cancel()
+        await asyncio.gather(*self.opening_shells, return_exceptions=True)
 
     def close_shell(self, shell: Shell, report: Callable[[], None] = lambda: None) -> asyncio.Task[None]:
         """Removes a shell's tab and ends the shell in the background, since that takes a moment; then reports."""
@@ -682,6 +710,7 @@ class Workspace:
         self._shell_task.cancel()
         self._shell_task = None
         self.hint("cancelled")
+        self._drop_typed_ahead()
         return True
 
     @contextlib.contextmanager

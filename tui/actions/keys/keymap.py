@@ -114,6 +114,11 @@ class Keymap:
         self.prefix, self.prefix_label = control_character(self._prefix_key), display(self._prefix_key)
         """The character that leaves a shell, and its name. There is one even if its action has no key."""
 
+    @property
+    def dock_key(self) -> str:
+        """What leads from the list to the dock: the prefix, unless the user has bound that key to something else."""
+        return self.key(PREFIX) or ":dock"
+
     def is_prefix(self, key: str) -> bool:
         return normalize_key(key) == self._prefix_key
 
@@ -309,7 +314,7 @@ def _mode_key_error(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
     """
     for action in actions:
         if action.id == PREFIX and (len(keys) > 1 or not all(map(control_character, keys))):
-            return "The dock's prefix must be one control key, such as ^g or ^]."
+            return "The dock's prefix must be one control key, such as ^g or ^], and not ^c, ^h or ^j."
         mode = MODES.get(action.mode)
         if mode is None:
             continue

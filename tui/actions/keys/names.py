@@ -129,8 +129,8 @@ def control_character(key: str) -> str:
     """Returns the character that a key such as ``ctrl+g`` sends; empty if it is not a control key of its own."""
     base = normalize_key(key).removeprefix("ctrl+")
     sign = "@" if base == "space" else _CHARACTERS.get(base, base).upper()
-    # ^h and ^j are what some terminals send for backspace and enter.
-    usable = key.startswith("ctrl+") and len(sign) == 1 and "@" <= sign <= "_" and sign not in "HJ"
+    # ^h and ^j are what some terminals send for backspace and enter, and a shell needs ^c.
+    usable = key.startswith("ctrl+") and len(sign) == 1 and "@" <= sign <= "_" and sign not in "CHJ"
     return chr(ord(sign) - 64) if usable else ""
 
 

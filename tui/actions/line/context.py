@@ -99,9 +99,10 @@ class Suggestion:
 def verbs(keymap: Keymap) -> dict[str, list[ActionSpec]]:
     """Maps each ``:`` command name and alias to its actions; a command can have one action per kind of object."""
     table: dict[str, list[ActionSpec]] = {}
+    own = {action.verb for action in keymap.actions if action.id.startswith("own.")}
     for action in keymap.actions:
         for word in (action.verb, *action.aliases):
-            if word:
+            if word and not (action.low_priority and word in own and not action.id.startswith("own.")):
                 table.setdefault(word, []).append(action)
     return table
 

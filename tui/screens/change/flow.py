@@ -103,6 +103,8 @@ class _Change:
     dry: bool = False
     merged: Compiled | None = None
     """After a conflict, the merged change from ``Outcome.retry``, which replaces the original request."""
+    page: Page | None = None
+    """The page on which the targets were selected."""
     left_out: str = ""
     """Message naming the rows that the user marked but that this change skips."""
     on: ChangeCallbacks = ChangeCallbacks()
@@ -162,7 +164,7 @@ class ChangeFlow:
         if not change.dry and self._ui.defer_until_confirmed(lambda: self._start(change)):
             return  # applying a dry run does not go through an action
         if change.targets:
-            change = replace(change, left_out=self._ui.page.skipped_note)
+            change = replace(change, left_out=self._ui.page.skipped_note, page=self._ui.page)
         self._ui.hint("planning…")
         self._ui.start_task(self._run(change), change.title or "change")
 
@@ -286,7 +288,8 @@ class ChangeFlow:
             self._record(batch, ChangeStatus.CANCELLED)
             self._cancelled(f"cancelled, nothing was sent{_skipped_commands(change.then, '; ')}", change)
             return False
-        ui.page.unmark(change.targets)
+        if change.page is not None:
+            change.page.unmark(change.targets)
         return True
 
     def _cancelled(self, hint: str, change: _Change) -> None:
