@@ -11,6 +11,7 @@ import contextlib
 import re
 from collections import deque
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Protocol
 
 import msgspec
@@ -39,10 +40,11 @@ async def hijack(engine: Caller, path: str, body: bytes) -> OpenResponse:
 
 #: Shells in the order in which they are tried.
 SHELLS = ("bash", "ash", "sh")
-#: ``sh`` script that prints the first working shell on one line, then execs it. Each shell prints its own path, so one
-#: that is installed but cannot start, for example for lack of a library, is skipped.
+#: ``sh`` script that prints the first working shell and its process ID on one line, then execs it. Each shell prints
+#: its own path, so one that is installed but cannot start, for example for lack of a library, is skipped.
 _EXEC_SHELL_SCRIPT = (
-    f'for _shell in {" ".join(SHELLS)}; do $_shell -c "command -v $_shell" 2>/dev/null && exec $_shell; done'
+    f"for _shell in {' '.join(SHELLS)}; do "
+    '$_shell -c "echo \\$(command -v $_shell) $$" 2>/dev/null && exec $_shell; done'
 )
 #: Variables that every ``sh`` passes on unchanged: dash drops names like ``node.role``, and bash drops its prompts.
 _PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.ASCII)
@@ -60,6 +62,8 @@ _EXIT_TIMEOUT = 5.0
 _RESIZE_DELAYS = (0.02, 0.05, 0.1, 0.2, 0.4)
 #: Seconds to wait after ctrl-c and after each ctrl-d: a shell drops input typed before its prompt is back.
 _KEY_DELAYS = (0.15, 0.2, 0.3, 0.5)
+#: Seconds for sending SIGHUP to a shell and seeing it end.
+_HANGUP_TIMEOUT = 1.5
 
 
 class NoShell(BackendError):
@@ -100,16 +104,18 @@ class HijackedExec:
         self._ended = asyncio.Event()
         self._code: int | None = None
         self._closed = False
+        self._hangup: Callable[[], Awaitable[object]] | None = None
+        """Sends SIGHUP to the shell, if its process ID is known."""
         self._listeners: list[Callable[[], Awaitable[None] | None]] = []
 
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
         self._listeners.append(listener)
 
-    async def read_shell_name(self) -> bool:
+    async def read_shell_name(self, container_id: str, user: str) -> bool:
         """Reads which shell was started, and stores its name in ``self.command``.
 
-        ``_EXEC_SHELL_SCRIPT`` prints the shell's path as the first output line. Returns ``False`` if that line is not a
-        known shell.
+        ``_EXEC_SHELL_SCRIPT`` prints the shell's path and process ID as the first line. Returns ``False`` if that line
+        is not a known shell.
         """
         output = b""
         try:
@@ -121,7 +127,10 @@ class HijackedExec:
         except OSError:
             return False
         line, _, self._response.rest = output.partition(b"\n")
-        self.command = (line.decode("utf-8", "replace").strip().rpartition("/")[2],)
+        path, _, pid = line.decode("utf-8", "replace").strip().rpartition(" ")
+        self.command = (path.rpartition("/")[2],)
+        if re.fullmatch("[0-9]{1,9}", pid) and int(pid) > 1:
+            self._hangup = partial(_probe, self._engine, container_id, ("sh", "-c", f"kill -HUP {pid}"), user)
         return self.command[0] in SHELLS
 
     async def read(self) -> bytes:
@@ -208,15 +217,15 @@ class HijackedExec:
     async def close(self) -> None:
         """Closes the connection to a ``docker exec`` command, and tries to end the command.
 
-        The engine sends no SIGHUP when a client disconnects, so the command could run forever. If the command has a
-        TTY, this method therefore sends ctrl-c first. It then repeats ctrl-d until the command exits, for about a
-        second at most.
+        The engine sends no SIGHUP when a client disconnects, so the command could run forever. A shell whose
+        process ID is known gets that signal from a second exec. Any other command with a TTY is sent ctrl-c, and then
+        ctrl-d until it exits, for about a second at most.
         """
         if self._closed:
             return
         self._closed = True
         try:
-            if self._tty and not self._ended.is_set():
+            if self._tty and not self._ended.is_set() and not await self._hang_up():
                 await self._send_exit_keys()
         finally:
             self.disconnect()
@@ -227,6 +236,20 @@ class HijackedExec:
     def disconnect(self) -> None:
         self._ended.set()
         self._stream.close()
+
+    async def _hang_up(self) -> bool:
+        """Sends SIGHUP to the shell, as closing a terminal does. Returns whether the shell has ended."""
+        if self._hangup is None:
+            return False
+        with contextlib.suppress(BackendError, OSError):  # includes a timeout
+            async with asyncio.timeout(_HANGUP_TIMEOUT):
+                # The process ID of a shell that has ended unnoticed may belong to another process.
+                if (await self._state()).get("Running"):
+                    await self._hangup()
+                    while await self._response.receive():
+                        pass
+                return True
+        return False
 
     async def _send_exit_keys(self) -> None:
         for number, seconds in enumerate(_KEY_DELAYS):
@@ -326,7 +349,7 @@ async def _start_shell_directly(engine: Caller, container_id: str, request: Exec
         return None  # find_shell distinguishes a missing shell from other causes
     is_shell = False
     try:
-        is_shell = await session.read_shell_name()
+        is_shell = await session.read_shell_name(container_id, request.user)
     finally:
         if not is_shell:
             await session.close()

@@ -140,7 +140,7 @@ async def test_closing_and_quitting_ask_about_a_running_shell() -> None:
     async with docked() as s:
         await open_shell(s)
         await s.pilot.press(PREFIX, "ctrl+q")
-        await s.see("will be ended")
+        await s.see("will be closed")
         await s.pilot.press("n", "w")
         await s.see("Close the shell in webapp1.")
         await s.pilot.press("y")

@@ -111,8 +111,9 @@ def test_a_broken_bash_is_skipped(tmp_path) -> None:
     os.symlink("/bin/sh", tmp_path / "sh")
     # WHEN the shell is looked up THEN sh is named and started
     command, env = ["/bin/sh", "-c", _EXEC_SHELL_SCRIPT], {"PATH": str(tmp_path)}
-    result = subprocess.run(command, env=env, input="echo ok", capture_output=True, text=True, check=True)
-    assert (result.stdout, result.stderr) == (f"{tmp_path}/sh\nok\n", "")
+    result = subprocess.run(command, env=env, input="echo $$", capture_output=True, text=True, check=True)
+    pid = result.stdout.split()[-1]
+    assert (result.stdout, result.stderr) == (f"{tmp_path}/sh {pid}\n{pid}\n", "")
 
 
 async def test_an_exec_that_times_out_names_the_container_and_node(monkeypatch) -> None:

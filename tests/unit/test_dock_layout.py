@@ -38,7 +38,7 @@ def test_current_tab_and_marks_survive_a_crowded_strip() -> None:
     text = "".join(plain(item.row) for item in items)
     assert sum(line_width(item.row) for item in items) <= 70
     assert "[9 logs service8]" in text
-    assert "4 ✗" in text
+    assert " ✗" in text
 
 
 def test_prefix_is_one_control_key() -> None:

@@ -73,6 +73,11 @@ def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
     return targets if isinstance(targets, str) and not _replicas_pending(context, key) else True
 
 
+def _can_open_shell(context: ActionContext) -> Applies:
+    result = can_exec(context)
+    return f"{result}; :run-copy starts a copy" if str(result).startswith("no replica of") else result
+
+
 def _replicas_pending(context: ActionContext, key: Key) -> bool:
     return connects_on_demand(context.ui) and context.snapshot.is_manager and tasks_unlisted(context.snapshot, key)
 
@@ -243,7 +248,7 @@ def _all(context: ActionContext) -> None:
         context.ui.show_message(key or ":all needs the name of a service.", bad=True)
 
 
-_login = partial(ActionSpec, changes=True, when=can_exec, run=partial(_shell, ExecRequest()))
+_login = partial(ActionSpec, changes=True, when=_can_open_shell, run=partial(_shell, ExecRequest()))
 
 SHELL: tuple[ActionSpec, ...] = (
     _login(

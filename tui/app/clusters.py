@@ -180,16 +180,16 @@ class OpenClusters:
         confirm_leaving(self.current, self.all, self._exit, quitting=True)
 
     def _exit(self) -> None:
-        """Exits. Temporary copies are removed first, so that the user sees the error if that fails."""
+        """Exits. Shells are closed first, so that the user sees the error if a copy of a service is left behind."""
         closing: list[Awaitable[None]] = [one.stop_opening_shells() for one in self.all if one.opening_shells]
-        closing += [one.close_shell(shell) for one in self.all for shell in tuple(one.shells) if shell.one_off]
+        closing += [one.close_shell(shell) for one in self.all for shell in tuple(one.shells)]
 
         async def exit_when_removed() -> None:
             if not any(await asyncio.gather(*closing, return_exceptions=True)):
                 self._app.exit()
 
         if closing:
-            self.current.hint("cleaning up")
+            self.current.hint("closing the shells")
             self.current.start_task(exit_when_removed(), "quit")
         else:
             self._app.exit()

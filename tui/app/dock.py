@@ -196,7 +196,7 @@ class Dock:
             self.close(tab)
             return
         asker = asker or self._workspace
-        text = "This removes the copy." if shell.one_off else f"This ends {shell.command}, which is running."
+        text = "This removes the copy." if shell.one_off else f"{shell.command} is still running."
         title = f"Close the shell in {shell.target.title}?"
         prompt = YesNo(asker, title, (text,), "close", lambda yes: self.close(tab) if yes else None)
         prompt.names_cluster = asker is self._workspace
@@ -478,12 +478,16 @@ class Dock:
             tab.page.on_screen = tab in visible and workspace.on_screen
             tab.page.show_focus(tab.page is self.focused_page)
             if tab.terminal is not None and tab.page.ready:
-                tab.terminal.set_typing(tab.terminal is self.typed_into)
+                tab.terminal.set_keys(self._prefix_presses(tab), typing=tab.terminal is self.typed_into)
                 tab.terminal.view.update()
         (self._news_timer.resume if len(visible) < len(self.tabs) else self._news_timer.pause)()
         self.show_strip()
         workspace.redraw_footer()
         workspace.watch_soon()
+
+    def _prefix_presses(self, tab: Tab) -> int | None:
+        """Returns how often to press the prefix for the dock's keys to act on a tab; ``None`` if that is not enough."""
+        return {Focus.MENU: 0, Focus.PANE: 1, Focus.PAGE: 2}[self.focus] if tab is self.current else None
 
     def _regions(self, _width: int, _height: int) -> dict[str, Region]:
         areas = self._areas
@@ -502,6 +506,10 @@ class Dock:
         else:
             buttons = (("unzoom" if self.shape.zoomed else "zoom", "zoom"), ("close", "close"))
             right = [BarItem(((f" {label} ", "muted"),), f"dock:{act}") for label, act in buttons]
+            if self.focus is Focus.PANE and self.typed_into is None:
+                right.insert(
+                    0, BarItem(((f" {self._workspace.keymap.prefix_label}", "strong bold"), (" keys ", "muted")))
+                )
         if self._fills_screen:  # the header and the tab bar are hidden
             cluster = ((f" {self._workspace.session.context} ", "strong bold"),)
             status = self._workspace.screen.chrome.status

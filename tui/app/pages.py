@@ -185,6 +185,7 @@ class PageHost(PlannedWidget):
         workspace.ctx = workspace.render_context()
         if workspace.has_dock:
             workspace.dock.arrange()
+            workspace.dock.cursor_moved()
         self.show_state()
         if self.page is page:
             page.display = True

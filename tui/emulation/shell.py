@@ -14,6 +14,7 @@ from backends.api import ExecRequest, ExecSession
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import Key, Kind
 from tui.emulation.emulator import FEED_SLICE, Emulator, EmulatorMissing
+from tui.text.clean import clean
 
 if TYPE_CHECKING:
     from backends.change.run.one_off import OneOff
@@ -124,7 +125,9 @@ class Shell:
     def start(self, session: ExecSession, target: ShellTarget, command: str) -> None:
         """Connects a session. If an earlier one has ended, the output continues below its output."""
         if self.end is not None and self.emulator is not None:
-            self.emulator.feed(f"{self.reset}\x1b[999B\r\n".encode())
+            note = clean(f"{self.command} {self.end}; new shell in {target.title}")
+            gap = "\r\n" if self.emulator.cursor[0] or self.emulator.modes.alternate_screen else ""
+            self.emulator.feed(f"\x18{self.reset}{gap}\x1b[J\x1b[7m {note} \x1b[0m\r\n".encode())
         self._session, self.command, self.end, self._active = session, command, None, time.monotonic()
         self.target = target
         self._input.clear()

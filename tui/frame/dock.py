@@ -20,7 +20,7 @@ BESIDE_WIDTH = 120
 #: The dock shows two panes from this width if it is below the page, and from this height if it is beside it.
 _SPLIT_WIDTH, _SPLIT_HEIGHT = 140, 30
 #: Limits for the length of a tab's name, tried in turn until the tabs fit.
-_NAME_LIMITS = (40, 20, 12, 6, 0)
+_NAME_LIMITS = (*range(40, 2, -1), 0)
 
 
 class News(IntEnum):
@@ -114,7 +114,9 @@ def strip_items(tabs: Sequence[TabLabel], width: int, *, focused: bool) -> list[
 
 
 def _tab(number: int, tab: TabLabel, limit: int, focused: bool) -> Line:
-    name = cut_text(tab.name, max(limit, 20) if tab.current else limit) if limit or tab.current else ""
+    mark = _MARKS[tab.news]
+    name = tab.name.removeprefix(mark[0])  # the name of an ended shell starts with the same symbol
+    name = cut_text(name, max(limit, 20) if tab.current else limit) if limit or tab.current else ""
     style = "accent bold reverse" if tab.current and focused else "strong bold" if tab.visible else "muted"
     text = f"{number} {name}".rstrip()
-    return ((f"[{text}]" if tab.current else f" {text} ", style), _MARKS[tab.news], (" ", ""))
+    return ((f"[{text}]" if tab.current else f" {text} ", style), mark, (" ", ""))

@@ -9,7 +9,7 @@ from backends.model import Key, Kind
 from tui.render import RenderContext
 from tui.tables.cells import name_column, text_column
 from tui.tables.spec import Column, TableSpec
-from tui.text.ago import duration
+from tui.text.ago import span
 from tui.text.span import Line, muted
 from tui.text.symbols import state
 
@@ -41,7 +41,7 @@ def sessions_table(shells: Callable[[], Iterable[Shell]]) -> TableSpec[Shell]:
             text_column("cluster", "CLUSTER", 13, lambda shell, _: shell.target.cluster, keep=True),
             text_column("node", "NODE", 12, lambda shell, _: shell.target.node, keep=True),
             name_column("name", "CONTAINER", 20, _container),
-            Column("idle", "IDLE", 7, lambda shell, _: muted(duration(shell.idle)), lambda s, _: s.idle, keep=True),
+            Column("idle", "IDLE", 7, lambda shell, _: muted(span(shell.idle)), lambda s, _: s.idle, keep=True),
             Column("state", "STATE", 14, _state, lambda shell, _: str(shell.end or ""), keep=True, sort_key="S"),
             text_column("command", "COMMAND", 0, lambda shell, _: shell.command, "muted", drop_order=1),
         ),

@@ -62,6 +62,7 @@ class TerminalPage(TextPage):
         self.shell, self._emulator = shell, emulator
         self.notice = LinesView(id="notice", margin=1)
         self.browsing = False
+        self._prefix_presses: int | None = None
         self._notice: Sequence[Line] = ()
         self._reported = shell.received
         self._end_shown = self._end_reported = shell.end
@@ -121,10 +122,10 @@ class TerminalPage(TextPage):
             return News.ERROR
         return News.ENDED if ended and shell.end is not None else News.OUTPUT if output else News.NONE
 
-    def set_typing(self, typing: bool) -> None:
-        """Shows whether keys go to this shell."""
-        self.view.typing = typing and self.shell.end is None
-        self._show_rule()
+    def set_keys(self, prefix_presses: int | None, *, typing: bool) -> None:
+        """Shows whether keys go to this shell, and how many presses of the prefix lead to the dock's keys for it."""
+        self.view.typing, self._prefix_presses = typing and self.shell.end is None, prefix_presses
+        self.show_state()
 
     def browse(self, on: bool) -> None:
         self.browsing = on
@@ -196,8 +197,11 @@ class TerminalPage(TextPage):
             tone = "strong bold" if shell.end.code == 0 else "err bold"
             notice += [((row, tone),) for row in wrap(text, max(20, self.size.width - 2), limit=2)]
             again = "a shell in the new task" if cause and shell.target.service_id else "a new shell"
-            offer = f"{key.prefix_label} {key.key('dock.shell')} opens {again}"
-            notice.append(((f"{offer}   {key.prefix_label} {key.key('dock.close')} closes this tab", "muted"),))
+            lead = f"{key.prefix_label} " * (self._prefix_presses or 0)
+            offer = f"{lead}{key.key('dock.shell')} opens {again}   {lead}{key.key('dock.close')} closes this tab"
+            notice.append(
+                ((offer if self._prefix_presses is not None else f"go to this tab to open {again}", "muted"),)
+            )
         if len(notice) != len(self._notice):
             self.relayout()
         self._notice = notice
