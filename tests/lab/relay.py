@@ -142,14 +142,15 @@ def own_key(manager: LabNode, laptop: LabNode | None = None, address: str = "127
             node.run("rm", "-rf", folder)
 
 
-def as_ops(node: LabNode, *args: str) -> list[str]:
-    """The command line of ``dnet-tui --via-swarm ARGS`` for the user ``ops``."""
+def as_ops(node: LabNode, *args: str, via_swarm: bool = True) -> list[str]:
+    """The command line of ``dnet-tui [--via-swarm] ARGS`` for the user ``ops``."""
     user = ["setpriv", "--reuid", "ops", "--regid", "ops", "--init-groups"]
     folders = (REPOSITORY, *REPOSITORY.parents, *Path(sys.executable).resolve().parents)
     if not all(folder.stat().st_mode & 0o001 for folder in folders):  # the checkout or Python is in root's home
         user += ["--inh-caps", "+dac_read_search", "--ambient-caps", "+dac_read_search"]
     login = {"HOME": "/home/ops", "USER": "ops", "LOGNAME": "ops"}
-    return node.enter([*user, sys.executable, "-m", "tui.cli", "--via-swarm", *args], cwd=REPOSITORY, environment=login)
+    options = ["--via-swarm"] if via_swarm else []
+    return node.enter([*user, sys.executable, "-m", "tui.cli", *options, *args], cwd=REPOSITORY, environment=login)
 
 
 def dnet(lab: Lab, command: str, *args: str, stdin: bytes = b"", code: int = 0) -> bytes:

@@ -3,6 +3,8 @@
 All of it from the keyboard, in one dnet-tui that was started on the first machine, at 80x24. With the docker CLI it
 takes 18 commands, some 600 keystrokes, a pasted token and two logins.
 
+The walk through the dock then reuses that swarm, because its images and its database take long to start.
+
 With DNET_SCREENSHOTS=1, it also saves the screenshots of the tutorial.
 """
 
@@ -14,6 +16,7 @@ import sys
 import time
 import urllib.parse
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -25,7 +28,9 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError, LabNode
-from tests.lab.spec import LabSpec, plain_engines
+from tests.lab.relay import CREATE, as_ops
+from tests.lab.spec import LabSpec, NodeUser, plain_engines
+from tests.walk.dock_walk import DockWalk
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
@@ -56,12 +61,28 @@ def machines() -> Iterator[Lab]:
         if os.environ.get("DNET_LAB") == "require":
             pytest.fail(reason)
         pytest.skip(reason)
-    spec = LabSpec(f"seed-{os.getpid()}", plain_engines(2), swarm=False, sample=False, seed=True, nat=True)
+    one, two = plain_engines(2)
+    nodes = (replace(one, users=(NodeUser("ops"),)), two)
+    spec = LabSpec(f"seed-{os.getpid()}", nodes, swarm=False, sample=False, seed=True, nat=True)
     started = labs.up(spec, owner=os.getpid())
     try:
         yield started
     finally:
         started.down()
+
+
+@pytest.fixture
+def swarm(machines: Lab) -> Lab:
+    """The swarm as the tutorial leaves it, created here if that test has not run. ``ops`` has no SSH key."""
+    one, two = machines.nodes["one"], machines.nodes["two"]
+    one.run("rm", "-rf", "/home/ops/.ssh")
+    if one.docker("info", "-f", "{{.Swarm.LocalNodeState}}").strip() != "active":
+        one.docker("swarm", "init", "--advertise-addr", one.address)
+        two.docker("swarm", "join", "--token", one.docker("swarm", "join-token", "-q", "worker").strip(), one.address)
+        one.docker(*CREATE, "--name=webapp1", "--constraint=node.role==manager", "--replicas=2", seed_images.WEBAPP)
+        one.docker(*CREATE, "--name=mysql", "--constraint=node.role==worker", seed_images.MYSQL)
+    wait_for(lambda: two.docker("ps", "-q", "-f", "health=healthy"), "the database", TIMEOUT)
+    return machines
 
 
 def browser(machine: LabNode, host: str, **form: str) -> str:
@@ -191,7 +212,8 @@ class Walk:
         app.wait("Wrote")
         app.keys("C-x")
         app.gone("GNU nano")
-        app.keys("C-]")
+        app.type("exit")
+        app.keys("Enter")
         self.row("webapp1")
 
     def make_a_table(self) -> None:
@@ -219,6 +241,8 @@ class Walk:
         app = self.app
         app.keys("C-]")
         self.row("mysql")
+        app.wait("[1 ● mysql.1 two]")
+        app.wait("1 row in set")
         app.keys("j")
         app.until(lambda screen: bool(re.search(r"^▌ webapp1", screen, re.M)), "the cursor on webapp1")
         app.keys("s")
@@ -273,3 +297,22 @@ def test_the_whole_tutorial_in_one_terminal(machines: Lab) -> None:
         assert app.keystrokes <= MAX_KEYSTROKES
         # WHEN a replica is added THEN its events are listed
         walk.watch_events()
+
+
+def test_shells_and_a_log_in_the_dock(swarm: Lab, tmp_path: Path) -> None:
+    command = as_ops(swarm.nodes["one"], "--view", "services", via_swarm=False)
+    with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as app:
+        walk = DockWalk(app, swarm)
+        # GIVEN unfinished work in a shell on each node, at 80x24
+        walk.leave_nano_with_unsaved_text()
+        walk.leave_mysql_with_a_half_typed_line()
+        # WHEN a log is docked, a service is scaled and the terminal grows THEN both shells have kept their state
+        walk.watch_a_log_and_scale()
+        walk.return_to_both_shells()
+        walk.move_nano_to_the_terminal_and_back()
+        # WHEN a shell's container is removed THEN its pane says so, and continues in the new task
+        walk.follow_a_replaced_task()
+        # WHEN a container prints control sequences THEN none reaches the real terminal
+        walk.print_hostile_bytes(tmp_path / "drawn")
+        # WHEN the user quits THEN a question names both shells
+        walk.quit()
