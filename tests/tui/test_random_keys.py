@@ -61,6 +61,8 @@ class Observer:
     planned: dict[int, Prepared] = field(default_factory=dict)
     wrong: list[str] = field(default_factory=list)
     sent: int = 0
+    command_line: str = ""
+    churning: bool = False
 
     def look(self) -> None:
         """Reads the selected rows from the screen; called before each key."""
@@ -89,6 +91,54 @@ class Observer:
         if path.split("?")[0].split("/")[2] not in ids:
             self.wrong.append(f"{prepared.plan.title}: {path} is not in {ids}")
 
+    def watch(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        """Starts to check every plan and every request."""
+        prepare, take, call = Changer.prepare, Changer.submit, SdkEngine.call
+        taking: list[Prepared] = []
+
+        async def prepares(changer: Changer, request: Any, *more: Any, **rest: Any) -> Any:
+            words = set(self.command_line.split())
+            services = self.s.app.workspace.ctx.snapshot.services.values()
+            named = frozenset(one.key for one in services if any(one.name == word.partition("=")[0] for word in words))
+            result = await prepare(changer, request, *more, **rest)
+            if isinstance(result, Prepared):
+                self.plans(result, named)
+            return result
+
+        async def takes(changer: Changer, prepared: Prepared, **rest: Any) -> Any:
+            taking.append(prepared)
+            try:
+                return await take(changer, prepared, **rest)
+            finally:
+                taking.remove(prepared)
+
+        async def calls(engine: SdkEngine, method: str, path: str, **rest: Any) -> Any:
+            if method != "GET" and not path.startswith("/services/create"):
+                at = [one for one in taking if any(key.id in path for key in one.keys)]
+                if at:
+                    self.sends(path, rest.get("body"), at[0])
+                elif not self.churning:
+                    self.wrong.append(f"{method} {path} was never planned")
+            return await call(engine, method, path, **rest)
+
+        monkeypatch.setattr(Changer, "prepare", prepares)
+        monkeypatch.setattr(Changer, "submit", takes)
+        monkeypatch.setattr(SdkEngine, "call", calls)
+
+    async def change_swarm(self, rng: random.Random) -> None:
+        """Changes the swarm between what the user sees and the key press."""
+        engine = self.s.app.workspace.cluster.engine
+        assert isinstance(engine, SdkEngine)
+        self.churning = True
+        await churn(self.s, engine, rng, self.selected)
+        self.churning = False
+        await self.s.pilot.pause(0.1)
+
+    async def press(self, key: str) -> None:
+        if self.s.app.workspace.command.is_open:
+            self.command_line = self.s.app.workspace.command.text
+        await self.s.pilot.press(key)
+
 
 async def churn(s: Stage, engine: SdkEngine, rng: random.Random, seen: frozenset[Key]) -> None:
     """Removes, recreates or adds a service as another client, usually the selected one."""
@@ -110,40 +160,8 @@ async def test_requests_only_target_objects_that_were_selected(monkeypatch: pyte
     rng = random.Random(SEED)
     async with stage() as s:
         observer = Observer(s)
-        engine = s.app.workspace.cluster.engine
-        assert isinstance(engine, SdkEngine)
-        prepare, take, call = Changer.prepare, Changer.submit, SdkEngine.call
-        taking: list[Prepared] = []
-
-        async def prepares(self: Changer, request: Any, *more: Any, **rest: Any) -> Any:
-            words = set(command_line.split())
-            services = s.app.workspace.ctx.snapshot.services.values()
-            named = frozenset(one.key for one in services if any(one.name == word.partition("=")[0] for word in words))
-            result = await prepare(self, request, *more, **rest)
-            if isinstance(result, Prepared):
-                observer.plans(result, named)
-            return result
-
-        async def takes(self: Changer, prepared: Prepared, **rest: Any) -> Any:
-            taking.append(prepared)
-            try:
-                return await take(self, prepared, **rest)
-            finally:
-                taking.remove(prepared)
-
-        async def calls(self: SdkEngine, method: str, path: str, **rest: Any) -> Any:
-            if method != "GET" and not path.startswith("/services/create"):
-                at = [one for one in taking if any(key.id in path for key in one.keys)]
-                if at:
-                    observer.sends(path, rest.get("body"), at[0])
-                elif not churning:
-                    observer.wrong.append(f"{method} {path} was never planned")
-            return await call(self, method, path, **rest)
-
-        monkeypatch.setattr(Changer, "prepare", prepares)
-        monkeypatch.setattr(Changer, "submit", takes)
-        monkeypatch.setattr(SdkEngine, "call", calls)
-        pressed, command_line, churning = 0, "", False
+        observer.watch(monkeypatch)
+        pressed = 0
         trail: list[str] = []
         while pressed < KEYS:
             weights, sequences = zip(*KEY_SEQUENCES, strict=True)
@@ -153,26 +171,20 @@ async def test_requests_only_target_objects_that_were_selected(monkeypatch: pyte
             for key in sequence:
                 observer.look()
                 if rng.random() < 0.15:
-                    # Change the swarm between what the user sees and the key press.
-                    churning = True
-                    await churn(s, engine, rng, observer.selected)
-                    churning = False
-                    await s.pilot.pause(0.1)
-                if s.app.workspace.command.is_open:
-                    command_line = s.app.workspace.command.text
-                await s.pilot.press(key)
+                    await observer.change_swarm(rng)
+                await observer.press(key)
                 pressed += 1
                 trail.append(key)
                 assert not observer.wrong, f"seed {SEED}, after {pressed} keys ({trail[-12:]}): {observer.wrong}"
             # A named line is for what it names only until the next key.
-            command_line = command_line if s.app.workspace.command.is_open else ""
+            observer.command_line = observer.command_line if s.app.workspace.command.is_open else ""
         # THEN no request had a wrong target, and a valid change is still sent
         await s.pilot.press("escape", "escape", "escape")
         print(f"{pressed} keys, {len(observer.planned)} plans, {observer.sent} requests")
         before = observer.sent
         held = {one["Spec"]["Name"]: one["Spec"]["Mode"] for one in s.server.world.services.values()}
         name = next(name for name, mode in held.items() if "Replicated" in mode)
-        command_line = f"scale {name}=9"
+        observer.command_line = f"scale {name}=9"
         s.app.workspace.change(f"docker service scale {name}=9", targets=())
         await s.until(lambda: observer.sent > before or bool(observer.wrong), "a change that only adds")
         assert observer.wrong == []
