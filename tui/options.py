@@ -11,7 +11,7 @@ import sys
 from backends import folders
 from tui import tabs
 
-VERSION = "0.12.2"
+VERSION = "0.13.0"
 
 
 PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
@@ -56,6 +56,7 @@ THEMES = ("auto", "dark", "light", "ansi")
 #: Subcommands, which need no terminal: (name, help). ``tui.headless`` parses the arguments after the name.
 COMMANDS: tuple[tuple[str, str], ...] = (
     ("exec", "run a command in a container, task or service; --all runs it on every replica"),
+    ("run", "run a command in a temporary copy of a service, which gets no traffic"),
     ("ps", "list the containers of all reachable nodes"),
     ("nodes", "list nodes, and how each is reached"),
     ("services", "list services with their state"),

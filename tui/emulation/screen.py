@@ -7,10 +7,11 @@ import re
 import unicodedata
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from itertools import takewhile
 
 from avt import Line, Vt
 
-from tui.emulation.rows import WRAPS, cell_width, printable, row_of
+from tui.emulation.rows import WRAPS, cell_width, cells, printable, row_of
 from tui.emulation.scrollback import Scrollback
 from tui.text.clean import MAX_MARKS
 
@@ -25,6 +26,10 @@ _BLANK = _DEFAULTS + "\x1b[r\x1b[4l\x1b(B\x0f\x1b[?25h\x1b[H\x1b[2J\x1b7"
 #: How a dump ends if the pen, the margins, the character set and the modes that affect printing are the defaults.
 _ORDINARY = re.compile(r"\x1b\[m\x9b\d+;\d+H\x1b\[0m(\x9b\?25l)?(\x9b\?1h)?\Z")
 _DUMPED = re.compile(r"(\x1b\[[0-9;:?]*[@-~]|\x1b[()]?.|\r\n|[\x0e\x0f])")
+_PEN = re.compile(r"\x1b\[[0-9;:]*m")
+_BACKGROUND = re.compile(r";(?:4[0-7]|10[0-7]|48:[0-9:]+)(?=[;m])")
+#: A line feed or a run of text, either of which can scroll; or else any other sequence or control character.
+_PIECES = re.compile(rf"((?:\r|{_PEN.pattern})?(?:\n|[^\x00-\x1f]+))|(\x1b\[[0-?]*[ -/]*.|\x1b[ -/]*.|.)", re.DOTALL)
 _REPEAT = re.compile(r"(.)\x1b\[(\d+)b")
 
 
@@ -52,6 +57,7 @@ class Screen:
         self.cursor = (0, 0, True)
         """Column, row and visibility after the last ``guarded`` block."""
         self.panics = 0
+        self._styled = False
         self._vt = Vt(columns, rows, 0)
         self._lines = self._vt.view()
         self._rows: dict[int, str] = {}
@@ -125,11 +131,31 @@ class Screen:
 
     def write(self, text: str, *, keep: bool = True) -> int:
         """Passes text and whole sequences to avt. Returns how many rows scrolled off; ``keep`` saves them."""
-        changed, scrolled = self._vt.feed_str(text)
-        self._changed.update(changed)
+        pens = _PEN.findall(text) if "\x1b" in text else []
+        split = (pens or self._styled) and not self.alternate
+        self._styled = pens[-1] not in ("\x1b[m", "\x1b[0m") if pens else self._styled
+        scrolled: list[Line] = []
+        for scrolls, other in _PIECES.findall(text) if split else [("", text)]:
+            changed, lines = self._vt.feed_str(scrolls or other)
+            self._changed.update(changed)
+            scrolled += lines
+            if lines and scrolls:
+                self._clean_new_row(wrapped=scrolls[-1] != "\n")
         if scrolled and keep:
             self._keep(scrolled)
         return len(scrolled)
+
+    def _clean_new_row(self, *, wrapped: bool) -> None:
+        """avt fills a row that scrolls in with the whole pen, so an underline would run on to the edge.
+
+        As in tmux, the row keeps the background after a line feed, and nothing after a wrap.
+        """
+        cursor, columns = self._vt.cursor, self.size[0]
+        line = self._vt[cursor.row]
+        if cursor.col < columns and not line[columns - 1].pen.is_default():
+            pen = _PEN.findall(row_of(line))[-1]
+            erase = "m\x1b[K" if wrapped else "".join(_BACKGROUND.findall(pen)) + "m\x1b[2K"
+            self._vt.feed_str(f"\x1b[0{erase}{pen}")
 
     def combine(self, mark: str) -> None:
         """Adds a zero-width character to the cell before the cursor, or drops it unless it is a visible mark."""
@@ -177,7 +203,7 @@ class Screen:
         self.write("\x1b[H" + "\r\n".join(lines[-rows:]))
 
     def resize(self, columns: int, rows: int) -> None:
-        self.size = columns, rows
+        was_full, self.size = self.position()[1] == self.size[1] - 1, (columns, rows)
         self._changed.update(self._rows, range(rows))
         self._keep(self._vt.resize(columns, rows)[1])
         if self.alternate:
@@ -185,6 +211,23 @@ class Screen:
             alternate = self._vt.dump().partition(_ALTERNATE)[2]
             self.write("\x1b[?1049l")
             self.write("\x1b[?1049h" + _BLANK + alternate)
+        elif was_full and _ORDINARY.search(self._vt.dump()[-48:]):
+            self._bring_back()
+
+    def _bring_back(self) -> None:
+        """Fills the rows that a resize has freed from the scrollback, so that a zoomed pane shows more output."""
+        x, y = self.position()
+        free = takewhile(lambda line: not line.text.strip(), reversed(self._vt.view()[y + 1 :]))
+        painted: list[str] = []
+        for _, row in zip(free, reversed(self.scrollback.rows), strict=False):
+            texts, wraps = cells(row)[0], row.endswith(WRAPS)
+            has_marks = any(len(text) > 1 for text in texts)
+            if has_marks or len(texts) > self.size[0] or (wraps and (not painted or len(texts) < self.size[0])):
+                break  # it cannot be reproduced
+            painted.append(row.removesuffix(WRAPS) + ("\x1b[m \r" if wraps else "\x1b[m\r\n"))
+        if painted:
+            self.scrollback.drop_newest(len(painted))
+            self.write(f"\x1b[{len(painted)}T\x1b[H{''.join(reversed(painted))}\x1b[{y + len(painted) + 1};{x + 1}H")
 
     def dump(self) -> str:
         """Returns avt's dump of its state, rewritten in sequences that every terminal knows and with safe text."""
@@ -192,8 +235,8 @@ class Screen:
         parts = _DUMPED.split(dump)
         out, default_pen = [_BLANK], True
         for text, code in zip(parts[::2], [*parts[1::2], ""], strict=True):
-            if code == "\r\n" and default_pen and text.endswith(" "):
-                text = text.rstrip(" ") + " "  # one blank may be needed to wrap from the row above
+            if code == "\r\n" and default_pen:  # trim the row, except for one cell that wraps from the row above
+                text = text.rstrip(" ").ljust(len(text) - self.size[0] + 1)
             if code.endswith("m"):
                 code, default_pen = code.replace(":", ";"), code in ("\x1b[m", "\x1b[0m")
             elif code == "\x1b[?1047h":  # programs leave with 1049, which restores only a cursor that it has saved
