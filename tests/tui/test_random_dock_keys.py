@@ -101,6 +101,9 @@ class PaneObserver(Observer):
             self.old = {shell._session for shell in workspace.shells if shell.received}
         if workspace.overlay_takes_keys:
             return  # an open prompt applies to the rows seen when it was opened
+        covered = workspace.prompt_pane.prompt is not None  # by a progress report, which takes no keys
+        if covered:
+            del rows[workspace.prompt_pane.region.y :]
         shown = {
             page: [row[page.region.x : page.region.right] for row in rows[page.region.y : page.region.bottom]]
             for page in workspace.pages.query_children(Page)
@@ -112,6 +115,8 @@ class PaneObserver(Observer):
         own = shown[self.page] if self.page is not None and self.badge == "" else []
         chosen = [row for row in own if row[1:2] == "◆"] or [row for row in own if row[:1] == "▌"]
         self.selected = self._named(re.findall("━━ .*━", "\n".join(own)) + chosen)
+        if covered and not chosen:
+            self.selected |= set(workspace.page.targets)
 
     @property
     def place(self) -> str:
