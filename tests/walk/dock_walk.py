@@ -146,10 +146,9 @@ class DockWalk:
         app.wait("SHELL ENDED")
         app.keys("C-d", "y", "C-q")
         app.wait("keys are ignored")
-        new = container(self.one, "webapp1.1")
-        app.wait("│ 1  ● running")
-        self.dock_key("x")
+        self.dock_key("x")  # before Swarm has started the new task
         self.in_shell(r"webapp1\.1 on one")
+        new = container(self.one, "webapp1.1")
         self.enter_line("hostname")
         assert re.search(f"^{old}", self.see(f"^{new}"), re.M)
 
@@ -169,8 +168,14 @@ class DockWalk:
 
     def quit(self) -> None:
         app = self.app
+        self.dock_key("2")
+        self.in_shell(r"mysql\.1 on two")
+        self.enter_line("\\! nano")
+        app.wait("GNU nano")
         self.dock_key("C-q")
         for place in ("webapp1.1 on one", "mysql.1 on two"):
-            app.wait(f"The shell in {place} will be ended.")
+            app.wait(f"The shell in {place} will be closed.")
         app.answer("y")
         assert app.ended() == 0
+        database = container(self.two, "mysql.1")
+        wait_for(lambda: "nano" not in self.two.docker("top", database), "the end of nano, which ignores ^c", TIMEOUT)

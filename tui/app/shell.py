@@ -12,14 +12,11 @@ from typing import TYPE_CHECKING
 from textual.app import SuspendNotSupported
 
 from backends.api import ExecRequest, ExecSession
-from backends.errors import BackendError, TimedOut, Unreachable
+from backends.errors import BackendError, Conflict, NotFound, Unreachable
 from backends.model import Key, Kind
-from backends.state.relations import relations
-from tui.actions.exec_targets import ExecTarget, exec_targets, tasks_unlisted
-from tui.details.container import container_name
-from tui.details.objects import is_connected, name_of
+from tui.app.shell_targets import load_replicas, shell_target, successor
+from tui.details.objects import is_connected
 from tui.emulation.shell import Shell, ShellEnd, ShellTarget
-from tui.screens.tasks import wait_until
 from tui.terminal.handover import discard_input, hand_over, raw, wait_for_enter, window
 from tui.terminal.pipes import write_all
 from tui.text.clean import clean
@@ -27,9 +24,6 @@ from tui.text.clean import clean
 if TYPE_CHECKING:
     from backends.change.run.one_off import OneOff
     from tui.app.workspace import Workspace
-
-#: Seconds to wait for the list of a service's tasks.
-_TASKS_TIMEOUT = 15.0
 
 
 def _prefix_name(workspace: Workspace) -> str:
@@ -87,12 +81,12 @@ async def run_shell(
             await _run_in_one_off(workspace, key, request, docked)
             return
         if key.kind is Kind.SERVICE:
-            targets = await _replicas(workspace, key)
+            targets = await load_replicas(workspace, key)
             if len(targets) > 1:
                 workspace.choose_replica(key, targets, request)
                 return
             key = targets[0].key
-        await _open(workspace, _target(workspace, key, request), docked=docked)
+        await _open(workspace, shell_target(workspace, key, request), docked=docked)
 
 
 async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecRequest, docked: bool) -> None:
@@ -126,23 +120,17 @@ async def reopen(workspace: Workspace, shell: Shell) -> None:
         if shell.one_off is not None and ended is None:
             await _run_in_one_off(workspace, target.key, request, docked=True)
             return
-        if shell.one_off is None:
-            target = _target(workspace, await _successor(workspace, target), request)
-        await _open(workspace, target, docked=True, one_off=shell.one_off, into=ended)
-
-
-async def _successor(workspace: Workspace, target: ShellTarget) -> Key:
-    """Returns the replica of the same name, or else the best one. Raises ``BackendError`` if there is none."""
-    if target.service_id:
-        replicas = await _replicas(workspace, Key(Kind.SERVICE, target.service_id))
-        return next((one for one in replicas if one.name == target.name), replicas[0]).key
-    snapshot = workspace.cluster.snapshot
-    if target.key.kind is not Kind.CONTAINER or target.key.id in snapshot.containers:
-        return target.key
-    for container in snapshot.containers.values():
-        if (container.node_id, container_name(container, snapshot)) == (target.node_id, target.name):
-            return container.key
-    raise BackendError(f"{target.title} no longer exists.")
+        if shell.one_off is not None:
+            await _open(workspace, target, docked=True, one_off=shell.one_off, into=ended)
+            return
+        for is_gone in (False, True):
+            key = await successor(workspace, target, is_gone=is_gone)
+            try:
+                await _open(workspace, shell_target(workspace, key, request), docked=True, into=ended)
+                return
+            except (NotFound, Conflict):  # the manager has not yet noticed that the container has stopped
+                if is_gone or not target.service_id:
+                    raise
 
 
 async def return_to_terminal(workspace: Workspace, shell: Shell) -> None:
@@ -154,26 +142,6 @@ async def return_to_terminal(workspace: Workspace, shell: Shell) -> None:
         shell.set_size(columns, rows)
         # The line feeds move what the terminal showed into its own scrollback.
         await _use_terminal(workspace, shell, "\r\n" * rows + shell.emulator.restore())
-
-
-async def _replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...]:
-    """Loads a service's tasks, and returns the replicas in which a shell can be opened. Raises ``BackendError``."""
-    cluster = workspace.cluster
-    name = name_of(cluster.snapshot, key)
-    workspace.hint(f"locating the replicas of {name}; esc cancels")
-    workspace.located = frozenset({key.id})
-    workspace.watch_soon()
-    try:
-        if not await wait_until(cluster, lambda: not tasks_unlisted(cluster.snapshot, key), _TASKS_TIMEOUT):
-            raise TimedOut(f"The manager has not listed the tasks of {name}.", hint="Try again.")
-    finally:
-        workspace.located = frozenset()
-        workspace.watch_soon()
-    workspace.hint("")
-    targets = exec_targets(cluster.snapshot, key, can_connect=True)
-    if isinstance(targets, str):
-        raise BackendError(f"{targets}.")
-    return targets
 
 
 async def _open(
@@ -239,27 +207,6 @@ async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
         raise _Cancelled
     (access,) = await workspace.cluster.inside.check_access((node_id,))
     return "", f"tools from {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
-
-
-def _target(workspace: Workspace, key: Key, request: ExecRequest) -> ShellTarget:
-    snapshot = workspace.cluster.snapshot
-    container, task = snapshot.containers.get(key.id), snapshot.tasks.get(key.id)
-    name, node_id, service_id = name_of(snapshot, key), key.id if key.kind is Kind.NODE else "", ""
-    if container is not None:
-        name, node_id, service_id = container_name(container, snapshot), container.node_id, container.service_id
-        task = relations(snapshot).task_of(container)
-    elif task is not None:
-        node_id, service_id = task.node_id, task.service_id
-    return ShellTarget(
-        key=key,
-        request=request,
-        name=name,
-        cluster=workspace.session.context,
-        node_id=node_id,
-        node=snapshot.node_name(node_id) if node_id else "",
-        service_id=service_id if snapshot.is_manager else "",
-        task_id=task.id if task is not None else "",
-    )
 
 
 async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSession:

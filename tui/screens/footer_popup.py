@@ -57,7 +57,7 @@ class FooterPopup(Widget):
         self.display = True
         width, height = self._ui.size
         shape = self._ui.pane_layout
-        cells = width - shape.detail_width - 1 if shape.detail_width else width
+        cells = width - shape.detail_width - 1 if shape.detail_width and not self._ui.has_dock else width
         self._rows = self.rows(cells)
         self.styles.width, self.styles.height = cells, len(self._rows)
         self.styles.offset = (0, max(0, height - 1 - len(self._rows)))

@@ -37,6 +37,8 @@ class ReplicaPicker(Dialog):
         """Index of the selected replica; -1 after that replica disappears, until the user selects another."""
         self._missing_message = ""
         """Message shown while no replica is selected."""
+        self._missing: ExecTarget | None = None
+        """The selected replica while it is not listed. It is selected again if it reappears."""
         self._seen: Snapshot | None = None
         self._why = ""
         """Why there is no replica to choose."""
@@ -68,13 +70,15 @@ class ReplicaPicker(Dialog):
             return
         self._seen = ctx.snapshot
         targets = exec_targets(ctx.snapshot, self._key, can_connect=ctx.ssh_enabled)
-        before = self._choice[self._row] if self._choice and self._row >= 0 else None
+        before = self._choice[self._row] if self._choice and self._row >= 0 else self._missing
         self._choice = () if isinstance(targets, str) else targets
         if before is not None:
             self._select(lambda one: one.is_same(before), f"{before.name} no longer exists; choose another.")
+            self._missing = before if self._row < 0 else None
         self._why = targets if isinstance(targets, str) else ""
 
     def _select(self, matches: Callable[[ExecTarget], bool], missing_message: str) -> None:
+        self._missing = None
         self._row = next((i for i, one in enumerate(self._choice) if matches(one)), -1)
         self._missing_message = missing_message if self._row < 0 else ""
 
