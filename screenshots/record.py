@@ -84,7 +84,7 @@ def tour(film: Recorder) -> None:
     film.caption = "^] keeps it in the dock, and _ adds a log that follows the cursor"
     film.app.wait("━━ Services")
     film.press("_", until="lines buffered", seconds=3.5)
-    film.app.keys("C-]", "C-]", "h")
+    film.app.keys("C-]", "C-]", "_")
     film.caption = "Every change shows its plan first: a drains a node"
     film.select("2", "worker-3")
     film.press("a", until="drain", seconds=1.2)

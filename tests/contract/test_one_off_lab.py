@@ -100,6 +100,19 @@ def test_scaled_down_service_is_copied_where_its_volume_is(lab: Lab) -> None:
     lab.manager.docker("service", "rm", "parked")
 
 
+def test_host_network_and_a_volume_per_task(lab: Lab) -> None:
+    docker, mount = lab.manager.docker, "--mount=src=own-{{.Task.Name}},dst=/own"
+    docker(*_CREATE, "--name=exporter", "--replicas=0", "--network=host", mount, BOX)
+    try:
+        result = run(lab, "--node", lab.manager.name, "exporter", "--", "sh", "-c", "ls -d /own /sys/class/net/docker0")
+    finally:
+        docker("service", "rm", "exporter")
+    assert (result.returncode, result.stdout.split()) == (0, [b"/own", b"/sys/class/net/docker0"]), result.stderr
+    assert b"own volume at /own" in result.stderr
+    assert b"on the host network" in result.stderr
+    assert "own-" not in docker("volume", "ls", "-q")
+
+
 def test_image_that_cannot_be_pulled_is_reported(lab: Lab) -> None:
     lab.manager.docker(*_CREATE, "--name=absent", "--mode=replicated-job", "--replicas=0", "lab/absent:1")
     result = run(lab, "absent", "--", "true")

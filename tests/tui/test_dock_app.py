@@ -10,6 +10,7 @@ from textual import events
 
 from backends.api import ExecRequest
 from backends.engine.exec import HijackedExec
+from backends.errors import Unreachable
 from tests.tui.stage import SlowTypingClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.dock import Focus
@@ -88,7 +89,7 @@ async def test_shell_keeps_its_state_while_the_user_is_elsewhere() -> None:
     async with docked() as s:
         await open_shell(s)
         await run(s, "export A=kept")
-        await s.pilot.press(PREFIX, "h")
+        await s.pilot.press(PREFIX, "underscore")
         await s.line("scale webapp1=5")
         await s.see("webapp1 scaled from 3 to 5")
         await s.pilot.press("2", PREFIX)
@@ -141,7 +142,7 @@ async def test_closing_and_quitting_ask_about_a_running_shell() -> None:
         await open_shell(s)
         await s.pilot.press(PREFIX, "ctrl+q")
         await s.see("will be closed")
-        await s.pilot.press("n", "w")
+        await s.pilot.press("n", "W")
         await s.see("Close the shell in webapp1.")
         await s.pilot.press("y")
         await s.until(lambda: not s.app.workspace.shells and not s.app.workspace.has_dock, "the end of the dock")
@@ -156,7 +157,7 @@ async def test_sessions_list_leads_to_each_shell() -> None:
         await s.see("SHELL ENDED")
         await s.pilot.press(PREFIX, "escape")
         await open_shell(s)
-        await s.pilot.press(PREFIX, "l")
+        await s.pilot.press(PREFIX, "L")
         await s.see("exited (7)")
         rows = [row.split() for row in screen_text(s.app).splitlines() if row[1:].lstrip().startswith("lab ")]
         assert [{"lab", "manager-1", "webapp1.1"} <= set(row) for row in rows] == [True, True]
@@ -213,7 +214,7 @@ async def test_full_size_page_moves_to_the_dock_and_keeps_running() -> None:
 async def test_hidden_tabs_are_marked() -> None:
     async with docked() as s:
         await open_shell(s)
-        await s.pilot.press(PREFIX, "e", PREFIX, "escape")
+        await s.pilot.press(PREFIX, "E", PREFIX, "escape")
         dock = s.app.workspace.dock
         (shell,), (terminal, event_list) = s.app.workspace.shells, dock.tabs
         for command, news in ((b"pwd\r", News.OUTPUT), (b"exit 1\r", News.ERROR)):
@@ -228,7 +229,7 @@ async def test_hidden_tabs_are_marked() -> None:
 async def test_mouse_focuses_resizes_zooms_and_closes() -> None:
     async with docked((160, 48)) as s:
         await open_shell(s)
-        await s.pilot.press(PREFIX, "e")
+        await s.pilot.press(PREFIX, "E")
         workspace, dock = s.app.workspace, s.app.workspace.dock
         await s.until(lambda: len(dock.visible) == 2 and dock.tabs[1].page.ready, "two panes")
 
@@ -310,3 +311,18 @@ async def test_log_opened_from_a_full_size_page_is_visible() -> None:
     async with docked((80, 24)) as s:
         await s.pilot.press("G", "d", "l")
         await s.see("lines buffered")
+
+
+async def test_typing_after_a_new_shell_failed_goes_nowhere(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def refuse(*_: object) -> None:
+        raise Unreachable("The node is down.")
+
+    async with docked() as s:
+        await open_shell(s)
+        await run(s, "exit")
+        await s.see("SHELL ENDED")
+        monkeypatch.setattr(s.app.workspace.cluster, "exec", refuse)
+        await s.pilot.press(PREFIX, "x")
+        await s.see("The node is down.")
+        await s.pilot.press(*"_host db1", "enter")
+        assert s.app.workspace.shell_with_keys is not None

@@ -19,7 +19,7 @@ async def test_command_runs_after_the_plan_and_the_copy_is_removed_with_its_pane
         await s.see("exited with code 0")
         await s.see("\nhello")
         assert len(copies(s.server)) == 1
-        await s.pilot.press(PREFIX, "w", "y")
+        await s.pilot.press(PREFIX, "W", "y")
         await s.until(lambda: s.outcomes == ["done", "done"], "the removal")
         assert copies(s.server) == []
 

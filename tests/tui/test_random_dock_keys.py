@@ -43,13 +43,13 @@ _AT_SHELL: Choices = (
     (1, ("escape", "s", "4", "enter")),
     (1, ("ctrl+c", "ctrl+p", "f2")),
 )
-_DOCK_KEYS = (*"123fxptvshel", "left", "right", "enter", "up", "slash", "plus", "minus", "right_square_bracket", PREFIX)
+_DOCK_KEYS = (*"123fxptvs_EL", "left", "right", "enter", "up", "slash", "plus", "minus", "right_square_bracket", PREFIX)
 _CHANGES = tuple((weight, keys) for weight, keys in KEY_SEQUENCES if len(keys) <= 4)
 #: What to press, by where the focus is. A sequence continues even if the focus moves meanwhile.
 CHOICES: dict[str, Choices] = {
     LIVE: _AT_SHELL,
     ENDED: _AT_SHELL,
-    MENU: (*((1, (key,)) for key in _DOCK_KEYS), (4, ("w", "y")), (3, ("escape",)), (4, ("1",)), (1, ("r", "y"))),
+    MENU: (*((1, (key,)) for key in _DOCK_KEYS), (4, ("W", "y")), (3, ("escape",)), (4, ("1",)), (1, ("r", "y"))),
     "pane": (*_CHANGES, (150, (PREFIX,)), (20, ("escape",)), (10, ("x",))),
     "list": (*_CHANGES, (50, (PREFIX,)), (10, ("x",)), (20, ("x", "enter")), (6, ("l",)), (6, ("underscore",))),
     "other page": (*_CHANGES, (200, ("escape", "3", "down")), (30, (PREFIX,)), (10, ("x",)), (10, ("underscore",))),

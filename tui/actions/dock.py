@@ -9,6 +9,7 @@ from tui.actions.keys.modes import PREFIX, mode_action
 from tui.actions.spec import ActionSpec
 from tui.actions.views import DOCKABLE_IDS, LIST_IDS
 
+#: A key that closes a tab or leads to a list is not a small letter, in case the user goes on typing for a shell.
 _menu = partial(mode_action, "dock", low_priority=True)
 
 DOCK: tuple[ActionSpec, ...] = (
@@ -44,7 +45,7 @@ DOCK: tuple[ActionSpec, ...] = (
     _menu("enter", "back in", "Goes into the current tab.", "enter", footer=2),
     _menu("leave", "list", "Goes to the list.", "escape"),
     _menu("zoom", "zoom", "Shows the pane on the full screen, or beside the list again.", "f", "z", footer=3),
-    _menu("close", "close", "Closes the tab. Asks first if its shell is running.", "w", footer=4),
+    _menu("close", "close", "Closes the tab. Asks first if its shell is running.", "W", footer=4),
     _menu(
         "shell",
         "new shell",
@@ -62,9 +63,9 @@ DOCK: tuple[ActionSpec, ...] = (
     _menu("shrink", "smaller", "Makes the dock smaller.", "minus"),
     _menu("position", "below or beside", "Puts the dock beside the list, or below it.", "v"),
     _menu("split", "one or two panes", "Shows one pane, or two if there is room.", "s"),
-    _menu("hide", "hide", "Reduces the dock to its tabs, and goes to the list.", "h"),
-    _menu("events", "events", "Opens the events in the dock.", "e"),
-    _menu("sessions", "sessions", "Lists the shells of all clusters.", "l"),
+    _menu("hide", "hide", "Reduces the dock to its tabs, and goes to the list.", "underscore"),
+    _menu("events", "events", "Opens the events in the dock.", "E"),
+    _menu("sessions", "sessions", "Lists the shells of all clusters.", "L"),
     page_key("terminal.select", "select", "Starts or ends a selection of lines; c copies it.", "space", "v", footer=1),
     program_command(
         id="sessions.list",

@@ -70,7 +70,7 @@ def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
     if key.kind is Kind.NODE:
         return _node_shell_error(context, key.id) or True
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui), needs=needs)
-    return targets if isinstance(targets, str) and not _replicas_pending(context, key) else True
+    return targets if isinstance(targets, str) and not replicas_pending(context, key) else True
 
 
 def _can_open_shell(context: ActionContext) -> Applies:
@@ -78,7 +78,7 @@ def _can_open_shell(context: ActionContext) -> Applies:
     return f"{result}; :run-copy starts a copy" if str(result).startswith("no replica of") else result
 
 
-def _replicas_pending(context: ActionContext, key: Key) -> bool:
+def replicas_pending(context: ActionContext, key: Key) -> bool:
     return connects_on_demand(context.ui) and context.snapshot.is_manager and tasks_unlisted(context.snapshot, key)
 
 
@@ -88,7 +88,7 @@ def exec_in(context: ActionContext, key: Key, request: ExecRequest, *, choose: b
     With ``choose``, asks the user to pick a replica if there are several.
     """
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
-    if choose and _replicas_pending(context, key):
+    if replicas_pending(context, key):
         context.ui.run_shell(key, request)  # it waits for the replicas, and asks only if there are several
     elif isinstance(targets, str):
         context.ui.show_message(f"{targets}.", bad=True)

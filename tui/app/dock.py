@@ -232,6 +232,11 @@ class Dock:
             tab.terminal.browse(browse)
         self._set_focus(Focus.PANE)
 
+    def shell_failed(self) -> None:
+        """Makes an ended shell swallow the keys that are typed for its successor, which did not open."""
+        if self.in_menu and self._has_ended(self.current):
+            self.enter(self.current)
+
     def leave(self) -> None:
         if self.focus is not Focus.PAGE:
             self._set_focus(Focus.PAGE)
@@ -304,6 +309,8 @@ class Dock:
             self.leave()
             workspace.press(event.key)
         else:
+            if event.is_printable:
+                workspace.input_guard.interrupt()  # the user may be typing a command
             workspace.hint(f"not a key of the dock; {keymap.key('dock.leave')} goes to the list")
 
     def act(self, name: str) -> None:

@@ -162,7 +162,8 @@ class MainScreen(SteadyScreen):
             if key not in ("escape", "ctrl+c") or not workspace.cancel_shell():
                 workspace.typed_ahead.key(event)
         elif not accepted and key not in ("escape", "ctrl+c"):
-            workspace.hint("key ignored: typed too soon after this prompt opened")
+            reason = "pause before pressing a key of the dock" if workspace.in_dock_menu else ""
+            workspace.hint(f"key ignored: {reason or 'typed too soon after this prompt opened'}")
         elif workspace.in_dock_menu:
             workspace.dock.menu_key(event)
         elif key == "ctrl+c" and not workspace.overlay_has_keys:

@@ -92,10 +92,10 @@ async def run_shell(
 async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecRequest, docked: bool) -> None:
     from tui.screens.change.one_off import start_one_off
 
-    task = await start_one_off(workspace, service, request)
+    # What is typed until the plan is answered is not meant for the shell.
+    task = await start_one_off(workspace, service, request, workspace.typed_ahead.start)
     if task is None:
         raise _Cancelled
-    workspace.typed_ahead.start()  # what was typed so far may have been meant for the plan
     target = ShellTarget(
         key=service,
         request=request,
@@ -243,13 +243,19 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
     workspace.close_shell(shell, partial(report, text))
 
 
+def _is_interactive_shell(command: tuple[str, ...]) -> bool:
+    """Returns ``False`` for a command whose output the user has yet to read when it exits, such as ``sh -c ls``."""
+    options = all(arg.startswith("--") or (arg.startswith("-") and "c" not in arg) for arg in command[1:])
+    return not command or (command[0].endswith("sh") and options)
+
+
 async def _run_in_terminal(workspace: Workspace, shell: Shell, greeting: str) -> None:
     """Connects the real terminal to a shell until it ends or the user presses the prefix key.
 
     If the shell dies, waits for Enter, so that keys meant for the shell do not trigger dnet-tui's shortcuts.
     """
     command, prefix = shell.target.request.command, workspace.keymap.prefix.encode()
-    show_output, typing = bool(command) and not command[0].endswith("sh"), False
+    show_output, typing = not _is_interactive_shell(command), False
     try:
         with workspace.suspended(), raw(0), shell.mirrored():
             write_all(1, greeting.encode("utf-8", "replace"))

@@ -660,6 +660,8 @@ class Workspace:
         self.opening_shells.discard(task)
         if task is self._shell_task:
             self._drop_typed_ahead()
+            if self._dock and not task.cancelled() and task.exception() is not None:
+                self._dock.shell_failed()
 
     def _drop_typed_ahead(self) -> None:
         if self.typed_ahead.end() and not self._closed:

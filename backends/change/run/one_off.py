@@ -22,12 +22,13 @@ from backends.change.run.changer import Changer, ProgressCallback
 from backends.change.run.journal import ChangeStatus, JournalEntry, new_entry
 from backends.change.run.one_off_node import choose_node
 from backends.change.run.outcome import OutcomeState
+from backends.change.service.edit import network_names
 from backends.change.service.one_off import copy_name, copy_request, describe, shared_mounts, with_main_process
 from backends.change.service.requests import ServiceCreate, ServiceRemove
 from backends.change.spec import as_object
 from backends.change.steps import inspect, segment
 from backends.engine.exec import ContainerGone, NoShell
-from backends.errors import ApiError, BackendError, NotFound, TimedOut
+from backends.errors import ApiError, BackendError, Conflict, NotFound, TimedOut
 from backends.model import Kind, Service, Task
 from backends.quoting import command_line
 from backends.redaction import redacted_text
@@ -155,7 +156,10 @@ class OneOff:
         # Not ``Cluster.exec``: the snapshot need not have the new container yet.
         engine = await self._changer.cluster.engine_at(self.node_id)
         if not self._is_main_process:
-            return await engine.exec(self._container_id, request)
+            try:
+                return await engine.exec(self._container_id, request)
+            except (NotFound, Conflict) as error:
+                raise ContainerGone(f"The {self.name} no longer runs.", hint="Run a new copy.") from error
         if self._output is not None:
             raise NoShell(f"The {self.name} runs only one command, because its image has no sleep.")
         self._output = _MainProcess(self, request, engine.output(self._container_id))
@@ -252,9 +256,13 @@ async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, 
         has_login = await asyncio.to_thread(changer.environment.credentials, service.image) not in ("", ANONYMOUS)
     except BadCommand:
         has_login = False  # the node usually has the image
-    create = copy_request(service, spec, snapshot, _new_name(service), node, registry_auth=has_login)
+    names = network_names(snapshot)
+    for id in {network.target for network in service.networks} - names.keys():
+        # No listing has the swarm's own IDs for the networks host and bridge.
+        names[id] = str((await inspect(changer.engine, "networks", id) or {}).get("Name", id))
+    create = copy_request(service, spec, names, _new_name(service), node, registry_auth=has_login)
     prepared = await _prepare(changer, create)
-    summary = describe(service, spec, snapshot, node, request.command, has_data=has_data)
+    summary = describe(service, spec, snapshot, names, node, request.command, has_data=has_data)
     parts = {part.name: getattr(source, part.name) for source in (prepared.plan, summary) for part in fields(source)}
     # The notes are about mounts on several nodes.
     parts["findings"] = tuple(finding for finding in prepared.plan.findings if finding.severity is not Severity.NOTE)

@@ -7,7 +7,7 @@ The copy has one task, which shares the service's data and networks but gets non
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from backends import quoting
@@ -15,7 +15,7 @@ from backends.api import ExecRequest
 from backends.change.cli.flags import OptionSet
 from backends.change.plan_summary import PlanSummary
 from backends.change.service.changes import path_label
-from backends.change.service.edit import as_create, network_names, unreproduced_fields
+from backends.change.service.edit import as_create, unreproduced_fields
 from backends.change.service.flags import CREATE
 from backends.change.service.parts import CONTAINER
 from backends.change.service.references import show_attachment
@@ -38,6 +38,9 @@ _KEPT = (
 )
 #: Templates that name the service, such as ``{{.Service.Name}}`` or ``{{index .Service.Labels "tier"}}``.
 _SERVICE_TEMPLATE = re.compile(r'\{\{\s*(?:\.Service\.(Name|ID)|index\s+\.Service\.Labels\s+"([^"]*)")\s*\}\}')
+_SLOT_TEMPLATE = re.compile(r"\{\{\s*\.Task\.Slot\s*\}\}")
+#: Templates that remain after ``expanded``, and have another value in the copy than in any task of the service.
+_OWN_TEMPLATE = re.compile(r"\{\{[^}]*\.(?:Service\b|Task\.(?:Name|ID))")
 _REMOTE = ("nfs", "nfs4", "cifs", "ceph", "glusterfs")
 #: Docker's limit for the name of a service.
 _MAX_NAME = 63
@@ -54,12 +57,17 @@ def expanded(text: str, service: Service) -> str:
     def value(match: re.Match[str]) -> str:
         return {"Name": service.name, "ID": service.id}[match[1]] if match[1] else service.labels.get(match[2], "")
 
-    return _SERVICE_TEMPLATE.sub(value, text)
+    return _SLOT_TEMPLATE.sub("1", _SERVICE_TEMPLATE.sub(value, text))
+
+
+def _is_own_volume(mount: MountSpec, service: Service) -> bool:
+    """Returns whether a copy gets a new volume for a mount: it is anonymous, or named after its task."""
+    return mount.type == "volume" and (not mount.source or bool(_OWN_TEMPLATE.search(expanded(mount.source, service))))
 
 
 def shared_mounts(service: Service) -> list[MountSpec]:
-    """Returns the mounts whose data a copy shares with the service: all but tmpfs and anonymous volumes."""
-    return [mount for mount in service.mounts if mount.source]
+    """Returns the mounts whose data a copy shares with the service: all but tmpfs and each task's own volumes."""
+    return [mount for mount in service.mounts if mount.source and not _is_own_volume(mount, service)]
 
 
 def local_mounts(service: Service) -> list[MountSpec]:
@@ -73,10 +81,13 @@ def local_mounts(service: Service) -> list[MountSpec]:
 
 
 def copy_request(
-    service: Service, spec: Spec, snapshot: Snapshot, name: str, node: Node, *, registry_auth: bool
+    service: Service, spec: Spec, names: Mapping[str, str], name: str, node: Node, *, registry_auth: bool
 ) -> ServiceCreate:
-    """Returns the command that creates a copy of ``service``, whose raw spec is ``spec``, on ``node``."""
-    original = as_create(spec, network_names(snapshot)).options
+    """Returns the command that creates a copy of ``service``, whose raw spec is ``spec``, on ``node``.
+
+    ``names`` maps the IDs of its networks to their names.
+    """
+    original = as_create(spec, names).options
     values = {flag: original.values(flag) for flag in _KEPT}
     networks = (CREATE["network"].type.parse(text) for text in original.values("network"))
     # Traefik can be set to route to every service, and it also reads the labels of the image.
@@ -103,6 +114,9 @@ def copy_request(
 def _expanded_mount(text: str, service: Service) -> str:
     mount = CREATE["mount"].type.parse(text)
     paths = {key: expanded(mount[key], service) for key in ("Source", "Target") if key in mount}
+    if mount.get("Type", "volume") == "volume" and _OWN_TEMPLATE.search(paths.get("Source", "")):
+        # An anonymous volume is as empty, but is removed with the copy.
+        return CREATE["mount"].type.show({"Type": "volume", "Target": paths["Target"]})
     return CREATE["mount"].type.show({**mount, **paths})
 
 
@@ -122,7 +136,14 @@ def with_main_process(request: ServiceCreate, name: str, command: ExecRequest) -
 
 
 def describe(
-    service: Service, spec: Spec, snapshot: Snapshot, node: Node, command: Sequence[str], *, has_data: bool
+    service: Service,
+    spec: Spec,
+    snapshot: Snapshot,
+    names: Mapping[str, str],
+    node: Node,
+    command: Sequence[str],
+    *,
+    has_data: bool,
 ) -> PlanSummary:
     """Describes a copy on ``node``. ``has_data`` says whether that node is known to have the service's local data."""
     program = f"Runs {quoting.join(redacted_arguments(command))}" if command else "Opens a shell"
@@ -131,7 +152,7 @@ def describe(
         f"{short_image(service.image)}, environment, secrets, configs, networks and mounts.",
         f"The entrypoint does not run. The copy gets no traffic, and {service.name} is not changed.",
     )
-    networks = [network_names(snapshot).get(network.target, network.target) for network in service.networks]
+    networks = [names.get(network.target, network.target) for network in service.networks]
     facts = (
         *(("shares", _mount_text(mount, service)) for mount in shared_mounts(service)),
         ("networks", listing(networks, 8)),
@@ -141,7 +162,7 @@ def describe(
         ("ends", f"it is removed afterwards; its task ends after {LIFETIME} hours at the latest"),
         ("no sleep", "if the image lacks sleep, the command is the main process: no input, no limit" * bool(command)),
     )
-    cautions = tuple(_cautions(service, spec, snapshot, node, has_data))
+    cautions = tuple(_cautions(service, spec, snapshot, names, node, has_data))
     return PlanSummary(f"Run a copy of {service.name}", main, cautions=cautions, facts=tuple(f for f in facts if f[1]))
 
 
@@ -150,7 +171,9 @@ def _mount_text(mount: MountSpec, service: Service) -> str:
     return f"{kind} {expanded(mount.source, service)} at {mount.target}, {access}"
 
 
-def _cautions(service: Service, spec: Spec, snapshot: Snapshot, node: Node, has_data: bool) -> Iterator[str]:
+def _cautions(
+    service: Service, spec: Spec, snapshot: Snapshot, names: Mapping[str, str], node: Node, has_data: bool
+) -> Iterator[str]:
     def sources(mounts: Sequence[MountSpec]) -> str:
         return listing([expanded(mount.source, service) for mount in mounts], 8)
 
@@ -163,7 +186,13 @@ def _cautions(service: Service, spec: Spec, snapshot: Snapshot, node: Node, has_
             yield f"Each node has its own {sources(local)}: the copy sees the data on {node.name}."
         else:
             yield f"{service.name} is not known to have run on {node.name}: {sources(local)} may be empty there."
-    paths = unreproduced_fields(spec, network_names(snapshot))
+    if empty := [mount.target for mount in service.mounts if _is_own_volume(mount, service)]:
+        yield f"Each task has its own volume at {listing(empty, 8)}: in the copy, it lacks the data of {service.name}."
+    if varying := [v.partition("=")[0] for v in service.env if _OWN_TEMPLATE.search(expanded(v, service))]:
+        yield f"Templates give the copy its own value of {listing(varying, 8)}."
+    if any(names.get(network.target) == "host" for network in service.networks):
+        yield f"The copy is on the host network: a server that you start in it listens on {node.name} itself."
+    paths = unreproduced_fields(spec, names)
     lost = [p for p in paths if p[: len(CONTAINER)] == CONTAINER and p[len(CONTAINER)] in ("Privileges", "Mounts")]
     if lost:
         yield f"The copy differs in what docker service create cannot set: {listing([*map(path_label, lost)], 6)}."

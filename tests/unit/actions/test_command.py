@@ -227,7 +227,7 @@ def test_a_read_only_session_refuses_a_shell() -> None:
         ("svc web", "Services: list of services, filtered by web.", True),
         ("logs web", "Follows the log; for a service, the logs of all its tasks: service web.", True),
         ("ctx prod-eu", "Connects to the docker context prod-eu.", True),
-        ("exec web -u root -- id", "Runs id in container web.1.abc as root, full screen.", True),
+        ("exec web -u root -- id", "Runs id in container web.1.abc as root.", True),
         ("docker node ls", "Nodes: list of nodes.", True),
         ("nope", "No command or object named nope. Did you mean open?", False),
     ],

@@ -23,7 +23,7 @@ from tui.actions.line.context import (
     vanished_error,
     verbs,
 )
-from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, parse_all, parse_exec
+from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, parse_all, parse_exec, replicas_pending
 from tui.actions.spec import ActionSpec
 from tui.actions.views import VIEWS
 from tui.details.objects import find, format_kinds, message_of, name_of, names
@@ -217,15 +217,13 @@ def _exec(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedC
     if isinstance(key, str):
         return key
     targets = exec_targets(line_ctx.snapshot, key, can_connect=connects_on_demand(line_ctx.ui))
-    if isinstance(targets, str):
-        return as_sentence(targets)
     context = line_ctx.context((key,), tuple(args))
+    if isinstance(targets, str) and not replicas_pending(context, key):
+        return as_sentence(targets)
     program = quoting.join(line.request.command) if line.request.command else "a shell"
     user = f" as {line.request.user}" if line.request.user else ""
-    name = name_of(line_ctx.snapshot, targets[0].key)
-    return refusal(action, context) or ParsedCommand(
-        action, context, f"Runs {program} in container {name}{user}, full screen."
-    )
+    name = name_of(line_ctx.snapshot, key if isinstance(targets, str) else targets[0].key)
+    return refusal(action, context) or ParsedCommand(action, context, f"Runs {program} in container {name}{user}.")
 
 
 def _run_copy(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedCommand | str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Callable
 
 from backends.api import ExecRequest
 from backends.change.run.journal import ChangeStatus
@@ -13,9 +14,12 @@ from tui.screens.change.plan_dialog import PlanDialog
 from tui.screens.change.protocol import ChangeUi
 
 
-async def start_one_off(ui: ChangeUi, service: Key, request: ExecRequest) -> OneOff | None:
+async def start_one_off(
+    ui: ChangeUi, service: Key, request: ExecRequest, on_answer: Callable[[], None]
+) -> OneOff | None:
     """Shows the plan of a copy in which to run ``request``, and starts the copy. Returns ``None`` if the user declines.
 
+    Calls ``on_answer`` when the plan closes.
     The caller must open ``request`` in the copy, and remove it. After a ``BackendError`` or a cancellation, nothing is
     left to remove.
     """
@@ -29,6 +33,7 @@ async def start_one_off(ui: ChangeUi, service: Key, request: ExecRequest) -> One
     ui.hint("")
     production = ui.session.mark == "production"
     accepted = await ui.prompts.confirmed(lambda answer: PlanDialog(ui, copy.prepared, production, answer))
+    on_answer()
     if accepted and not is_connected(ui.cluster.snapshot, copy.node_id):
         # Before the service exists, so that declining the Swarm link leaves nothing to remove.
         hint(f"connecting to {ui.cluster.snapshot.node_name(copy.node_id)}")
