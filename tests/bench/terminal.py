@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import contextlib
 import fcntl
 import itertools
@@ -81,8 +82,8 @@ class TerminalProgram:
     def when(self, condition: Callable[[bytes], bool], *, offset: int = 0, timeout: float = 30.0) -> float | None:
         """Returns when the output after ``offset`` first met ``condition``; ``None`` on timeout."""
         deadline = time.perf_counter() + timeout
-        seen = 0
         with self._updated:
+            seen = bisect.bisect_right(self._marks, offset, key=lambda mark: mark[1])
             while True:
                 while seen < len(self._marks):
                     at, end = self._marks[seen]
