@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from tui.emulation.modes import Modes, MouseTracking
-from tui.emulation.rows import cell_width
+from tui.emulation.rows import cell_width, non_ascii
 from tui.emulation.scanner import Kind, Scanner
 
 #: The caller feeds at most this many bytes before it yields to the event loop.
@@ -17,7 +17,11 @@ _MAX_REPLIES = 32
 _MAX_BACKLOG = 64 * 1024
 #: Reset and the alignment pattern, which are too slow to run a thousand times in a slice.
 _WHOLE_SCREEN: tuple[tuple[Kind, str], ...] = (("escape", "c"), ("escape", "#8"))
-_PLAIN = bytes(range(0x20, 0x7F))
+#: Lines of text and SGR sequences in which no pen lasts past the end of a line. The last line may be cut anywhere.
+_PLAIN_LINES = re.compile(
+    rb"(?:[ -~\x80-\xff]++|\r\n|\x1b\[0?0?m"
+    rb"|\x1b\[(?:(?!58)[0-9]{0,3};){0,15}(?!58)[0-9]{0,3}m[ -~\x80-\xff]*+(?!\r\n))*+(?:\r|\x1b\[?[0-9;]*)?"
+)
 _CSI = re.compile(r"([<-?]?)([0-9;:]*)([ -/]*[@-~])")
 #: Underline styles and colours. avt ignores the former, and reads the latter as other attributes.
 _UNDERLINE = re.compile(r"(?<![^;])(?:([34]8;(?:5;\d*|2;\d*;\d*;\d*))|58(?:;5;\d*|;2;\d*;\d*;\d*|:[\d:]*);?|4:(\d))")
@@ -96,14 +100,14 @@ class Emulator:
 
     @property
     def top(self) -> int:
-        return self.first + len(self._screen.scrollback.rows)
+        self._settle()
+        return self._screen.scrollback.stop
 
     def rows(self, start: int, stop: int) -> list[str]:
         """Returns those of the numbered rows that exist, in the form of :mod:`tui.emulation.rows`."""
-        first, top = self.first, self.top
+        top = self.top
         on_screen = range(max(start - top, 0), min(stop - top, self.size[1]))
-        kept = self._screen.scrollback.rows[max(start - first, 0) : max(stop - first, 0)]
-        return kept + [self._screen.row(y) for y in on_screen]
+        return self._screen.scrollback.read(start, stop) + [self._screen.row(y) for y in on_screen]
 
     def take_bell(self) -> bool:
         """Returns whether BEL arrived since the last call."""
@@ -150,12 +154,11 @@ class Emulator:
         backlog = self._backlog
         if not backlog and (len(data) < FEED_SLICE // 4 or not self._scanner.idle):
             return False
-        # The cut between two slices can fall within a line break.
-        lines = (bytes(backlog[-1:]) + data if backlog else data.removeprefix(b"\n")).removesuffix(b"\r")
-        if backlog.endswith(b"\n"):
-            lines = lines[1:]
-        others = lines.translate(None, _PLAIN)
-        if others != b"\r\n" * (len(others) // 2) or lines.count(b"\r\n") * 2 != len(others) or not others:
+        # The cut between two slices can fall within a line break, a sequence or a character.
+        lines = bytes(backlog[backlog.rfind(b"\n") + 1 :]) + data if backlog else data.removeprefix(b"\n")
+        if b"\n" not in data or not _PLAIN_LINES.fullmatch(lines):
+            return False
+        if not all(char.isprintable() and cell_width(char) for char in non_ascii(lines)):
             return False
         if not backlog:
             possible = False
@@ -170,10 +173,11 @@ class Emulator:
 
     def _settle(self) -> None:
         if self._backlog:
-            text = self._backlog.decode()
+            lines, newline, rest = bytes(self._backlog).rpartition(b"\n")
             self._backlog.clear()
             with self._screen.guarded():
-                self._screen.write_lines(text)
+                self._screen.write_lines((lines + newline).decode(errors="replace"))
+            self._interpret(rest)
 
     # Sequences
 

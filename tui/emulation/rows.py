@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 WRAPS = "\n"
 _DEFAULT_PEN = "\x1b[0m"
 _SGR = re.compile(r"\x1b\[([0-9;:]*)m")
+_ANY_SGR = re.compile(r"\x1b[^m]*+m")
+_MAYBE_WIDE = re.compile(r"[\u1100-\U0010ffff]+")
+_ASCII = bytes(range(128))
 _RUST_ESCAPE = re.compile(r"\\(?:u\{(\w+)\}|(.))")
 
 
@@ -50,6 +53,24 @@ def cell_width(char: str) -> int:
     probe = Vt(4, 1, 0)
     probe.feed(char)
     return probe.cursor.col
+
+
+def non_ascii(data: bytes) -> set[str]:
+    """Returns the characters of UTF-8 text that are not ASCII."""
+    return set() if data.isascii() else set(data.translate(None, _ASCII).decode(errors="replace"))
+
+
+def _mark_wide(match: re.Match[str]) -> str:
+    """Replaces each wide character with two cells. The first is NUL, with which a row cannot end."""
+    return "".join(["\0 " if cell_width(char) == 2 else " " for char in match[0]])
+
+
+def count_rows(text: str, columns: int) -> int:
+    """Returns the number of rows that lines with SGR sequences and without zero-width characters wrap into."""
+    text = _ANY_SGR.sub("", text)
+    if not text.isascii():
+        text = _MAYBE_WIDE.sub(_mark_wide, text)
+    return len(re.findall(f"[^\r\n]{{1,{columns}}}(?<!\0)", text)) + text.split("\r\n").count("")
 
 
 @lru_cache(maxsize=8192)

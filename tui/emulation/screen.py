@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 import unicodedata
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 
 from avt import Line, Vt
 
-from tui.emulation.rows import WRAPS, cell_width, printable, row_of
+from tui.emulation.rows import WRAPS, cell_width, count_rows, printable, row_of
 from tui.emulation.scrollback import Scrollback
 from tui.text.clean import MAX_MARKS
 
@@ -40,6 +42,14 @@ def _without_stderr() -> Iterator[None]:
             os.dup2(null, 2)
             undo.callback(os.dup2, saved, 2)
         yield
+
+
+def _rows_of_lines(text: str, columns: int) -> list[str]:
+    """Returns the rows that ``text`` leaves in the scrollback. It is as for ``Screen.write_lines``."""
+    screen = Screen(columns, 2)
+    with screen.guarded():
+        screen.write(f"\n{text}\r\n\n")
+    return screen.scrollback.read(1, screen.scrollback.stop)
 
 
 class Screen:
@@ -159,22 +169,32 @@ class Screen:
         return _ORDINARY.search(self._vt.dump()[-48:]) is not None
 
     def write_lines(self, text: str) -> None:
-        """Writes lines of printable ASCII. Those that would only pass through the screen bypass avt."""
+        """Writes lines of printable text, each of which resets any pen that it sets.
+
+        Those that would only pass through the screen bypass avt.
+        """
         columns, rows = self.size
-        lines = text.split("\r\n")
-        if len(lines) < 2 * rows:
+        first, _, rest = text.partition("\r\n")
+        middle, *last = rest.rsplit("\r\n", rows)
+        if len(last) < rows:
             self.write(text)
             return
-        self.write(lines[0] + "\r" + "\n" * rows)
-        passing = lines[1:-rows]
-        if max(map(len, passing)) > columns:
-            passing = [
-                line[start : start + columns] + WRAPS * (start + columns < len(line))
-                for line in passing
-                for start in range(0, len(line) or 1, columns)
-            ]
-        self.scrollback.extend(passing)
-        self.write("\x1b[H" + "\r\n".join(lines[-rows:]))
+        self.write(first + "\r" + "\n" * rows)
+        if middle.isascii() and "\x1b" not in middle:
+            passing = middle.split("\r\n")
+            if max(map(len, passing)) > columns:
+                passing = [
+                    line[start : start + columns] + WRAPS * (start + columns < len(line))
+                    for line in passing
+                    for start in range(0, len(line) or 1, columns)
+                ]
+            self.scrollback.extend(passing)
+        else:
+            make = partial(_rows_of_lines, middle, columns)
+            self.scrollback.extend_lazily(count_rows(middle, columns), sys.getsizeof(middle), make)
+        # The blank rows that now fill the screen are not part of the output.
+        self._keep(self._vt.feed_str("\r\n".join(last))[1][rows - 1 :])
+        self._changed.update(range(rows))
 
     def resize(self, columns: int, rows: int) -> None:
         self.size = columns, rows

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
+from typing import NamedTuple
 
 MAX_ROWS = 10_000
 MAX_BYTES = 4 * 1024 * 1024
@@ -15,27 +17,60 @@ def _size(rows: list[str]) -> int:
     return len(rows) * _EMPTY + len(text) if text.isascii() else sum(map(str.__sizeof__, rows))
 
 
+class _Pending(NamedTuple):
+    """Rows that are made when they are first read, and the bytes that they take until then."""
+
+    start: int
+    stop: int
+    size: int
+    make: Callable[[], list[str]]
+
+
 class Scrollback:
     """Keeps the newest rows, within ``MAX_ROWS`` and ``MAX_BYTES``. A row keeps its number when older ones go."""
 
     def __init__(self) -> None:
-        self.rows: list[str] = []
+        self._rows: list[str] = []
         self.first = 0
         """Number of the oldest row."""
         self._bytes = 0
+        self._pending: list[_Pending] = []
+
+    @property
+    def stop(self) -> int:
+        """Number of the row after the newest."""
+        return self.first + len(self._rows)
+
+    def read(self, start: int, stop: int) -> list[str]:
+        """Returns those of the numbered rows that exist. It drops none, even if they take more bytes once made."""
+        for block in [block for block in self._pending if block.start < stop and start < block.stop]:
+            self._pending.remove(block)
+            count, end = block.stop - max(block.start, self.first), block.stop - self.first
+            rows = ([""] * count + block.make())[-count:]
+            self._rows[end - count : end] = rows
+            self._bytes += _size(rows) - count * _EMPTY - block.size
+        return self._rows[max(start - self.first, 0) : max(stop - self.first, 0)]
+
+    def extend_lazily(self, count: int, size: int, make: Callable[[], list[str]]) -> None:
+        """Adds ``count`` rows without making them. In a flood, most are dropped before anything reads them."""
+        self._pending.append(_Pending(self.stop, self.stop + count, size, make))
+        self._bytes += size
+        self.extend([""] * count)
 
     def extend(self, rows: list[str]) -> None:
-        self.rows += rows
+        self._rows += rows
         self._bytes += _size(rows)
-        if len(self.rows) > MAX_ROWS:
-            self._drop(len(self.rows) - MAX_ROWS)
-        while self._bytes > MAX_BYTES and self.rows:
-            self._drop(min(len(self.rows), 16))
+        if len(self._rows) > MAX_ROWS:
+            self._drop(len(self._rows) - MAX_ROWS)
+        while self._bytes > MAX_BYTES and self._rows:
+            self._drop(min(len(self._rows), 16))
 
     def clear(self) -> None:
-        self._drop(len(self.rows))
+        self._drop(len(self._rows))
 
     def _drop(self, count: int) -> None:
-        self._bytes -= _size(self.rows[:count])
-        del self.rows[:count]
+        self._bytes -= _size(self._rows[:count])
+        del self._rows[:count]
         self.first += count
+        while self._pending and self._pending[0].stop <= self.first:
+            self._bytes -= self._pending.pop(0).size

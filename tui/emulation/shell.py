@@ -17,8 +17,9 @@ from tui.emulation.emulator import FEED_SLICE, Emulator, EmulatorMissing
 
 #: Seconds to wait for the exit code, since the engine may be unreachable.
 EXIT_CODE_TIMEOUT = 3.0
-#: Iterations of the event loop between two slices of output. A key press needs several to reach the screen.
-_TURNS = 12
+#: Seconds of emulation after which other tasks run, and the iterations of the event loop that they then get. A key
+#: press needs several to reach the screen.
+_BURST, _TURNS = 0.002, 12
 #: Bytes of unsent input above which replies to terminal queries are dropped, since the program is not reading them.
 _REPLY_LIMIT = 65536
 #: Exit codes of a shell killed by a signal: 128 plus SIGHUP, SIGKILL or SIGTERM.
@@ -108,6 +109,8 @@ class Shell:
         self._size = target.request.size
         self._has_input, self._sent, self._resized = asyncio.Event(), asyncio.Event(), asyncio.Event()
         self._mirror: asyncio.Queue[bytes] | None = None
+        self._busy = 0.0
+        """Seconds of emulation since other tasks last got their turns."""
 
     @property
     def idle(self) -> float:
@@ -231,13 +234,19 @@ class Shell:
         if self.emulator is None:
             return
         for start in range(0, len(data), FEED_SLICE):
+            started = time.perf_counter()
             reply = self.emulator.feed(data[start : start + FEED_SLICE])
-            if self._mirror is None:
-                if len(self._input) < _REPLY_LIMIT:
-                    self.send(reply)
+            if self._mirror is None and len(self._input) < _REPLY_LIMIT:
+                self.send(reply)
+            self._busy += time.perf_counter() - started
+            pause = self._busy >= _BURST
+            if self._mirror is None and (pause or start + FEED_SLICE >= len(data)):
                 self.on_change()
-            for _ in range(_TURNS if len(data) > 1024 else 1):
-                await asyncio.sleep(0)
+            if pause:
+                self._busy = 0.0
+                for _ in range(_TURNS):
+                    await asyncio.sleep(0)
+        await asyncio.sleep(0)
 
     async def _transmit(self, session: ExecSession) -> None:
         while await self._has_input.wait():

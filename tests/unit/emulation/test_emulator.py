@@ -151,6 +151,32 @@ def test_flood_of_plain_lines_gives_the_same_rows_as_a_trickle(before: str) -> N
     assert (flood.top, state(flood), everything(flood)) == (trickle.top, state(trickle), everything(trickle))
 
 
+@pytest.mark.parametrize("seed", range(6))
+def test_flood_of_coloured_and_wide_text_gives_the_same_rows_as_a_trickle(seed: int) -> None:
+    rng = random.Random(seed)
+    words = ["log ", "q" * 19, "é", "山田", "😀", "\x1b[1;31merror\x1b[0m", "\x1b[44m" + "山x" * 8 + "\x1b[m", "\udcff"]
+    rare = ["\x1b[32m", "e\u0301", "\t", "\x85", "\x1b[58;5;1mx\x1b[m", "\x1b[6n", "\x1b[K", "\r"]
+    lines = ["".join(rng.choices(words, k=rng.randrange(6))) for _ in range(1500 * (1 + seed % 2 * 3))]
+    for text in rare:
+        lines[rng.randrange(len(lines))] += text
+    data = "\r\n".join(lines).encode(errors="surrogateescape")
+    flood, trickle = Emulator(20 + seed, 4), Emulator(20 + seed, 4)
+    replies = b"".join(trickle.feed(data[start : start + 100]) for start in range(0, len(data), 100))
+    assert flood.feed(data) == replies
+    assert flood._screen.scrollback._pending
+    assert (flood.first, flood.top, state(flood)) == (trickle.first, trickle.top, state(trickle))
+    assert flood.rows(flood.top - 50, flood.top) == trickle.rows(flood.top - 50, flood.top)
+    assert flood.rows(0, flood.top) == trickle.rows(0, flood.top)
+
+
+def test_rows_that_nothing_has_read_count_towards_the_byte_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scrollback, "MAX_BYTES", 200_000)
+    emulator = fed(("\x1b[31mx\x1b[0m" * 20 + "\r\n") * 5000)
+    assert 100_000 < sum(map(sys.getsizeof, emulator.rows(0, emulator.top))) <= 200_000
+    emulator.feed(b"\x1b[3J")
+    assert emulator._screen.scrollback._bytes == 0
+
+
 def test_scrollback_keeps_the_newest_rows_across_resizes_until_it_is_cleared() -> None:
     emulator = fed("".join(f"{number}\r\n" for number in range(12_003)))
     assert (emulator.first, emulator.top, emulator.rows(0, 2001)) == (2000, 12_000, ["2000"])
