@@ -51,6 +51,8 @@ class TerminalProgram:
             preexec_fn=(lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0)) if controlling else None,
         )
         os.close(slave)
+        self.pid = self.process.pid
+        """The process whose CPU and memory are measured."""
         self._data = bytearray()
         self._marks: list[tuple[float, int]] = []
         self._updated = threading.Condition()
@@ -115,11 +117,11 @@ class TerminalProgram:
     def cpu_seconds(self) -> float:
         """CPU time of all its threads so far, those that have ended included."""
         # The clock of another process (Linux: CPUCLOCK_SCHED in ``posix-timers.h``), which glibc makes the same way.
-        return time.clock_gettime((~self.process.pid << 3) | 2)
+        return time.clock_gettime((~self.pid << 3) | 2)
 
     def rss(self) -> int:
         """Resident memory in bytes."""
-        status = Path(f"/proc/{self.process.pid}/status").read_text()
+        status = Path(f"/proc/{self.pid}/status").read_text()
         match = re.search(r"VmRSS:\s+(\d+) kB", status)
         return int(match[1]) * 1024 if match else 0
 

@@ -12,6 +12,7 @@ import itertools
 import os
 import random
 import re
+import subprocess
 import sys
 import tempfile
 import time
@@ -125,6 +126,8 @@ def idle(node: LabNode, size: tuple[int, int]) -> None:
         _report(size, "idle CPU", f"no shell {cpu[0]:.2f} %", f"{PANES} shells {cpu[1]:.2f} %")
         memory = {"no shell": plain.rss(), f"{PANES} shells": empty, "with full scrollback": app.rss()}
         _report(size, "memory", *(f"{name} {rss / 1e6:.0f} MB" for name, rss in memory.items()))
+        loaded = ["/avt/" in Path(f"/proc/{one.pid}/maps").read_text() for one in (plain, app)]
+        _report(size, "avt loaded", f"no shell {loaded[0]}", f"{PANES} shells {loaded[1]}")
 
 
 def start_up(other: Path) -> None:
@@ -168,6 +171,7 @@ def _app(node: LabNode, size: tuple[int, int], *, dock: bool = True) -> Iterator
     command = node.enter(argv, cwd=_ROOT, environment={"DNET_TUI_CONFIG": config, "LANG": "C.UTF-8"})
     with TerminalProgram(command, columns=size[0], rows=size[1]) as app:
         _expect(app, DNET.moved)
+        app.pid = int(subprocess.check_output(["pgrep", "-P", str(app.pid)]))  # nsenter has forked
         for key in (b"/", b"measured", b"\r"):  # a borrowed lab may have other containers
             app.rest(0.3)
             app.send(key)
@@ -184,7 +188,7 @@ def _tmux(node: LabNode, size: tuple[int, int]) -> Iterator[TerminalProgram]:
     argv = ["tmux", "-u", "-L", f"bench-{time.time_ns()}", "-f", os.devnull, *settings, ";", *shell]
     with TerminalProgram(node.enter(argv), columns=size[0], rows=size[1]) as tmux:
         try:
-            _await_prompt(tmux, 0)
+            _expect(tmux, lambda data: b"#" in visible(data))
             yield tmux
         finally:
             tmux.send(b"\x15exit\r")
@@ -193,21 +197,15 @@ def _tmux(node: LabNode, size: tuple[int, int]) -> Iterator[TerminalProgram]:
 
 def _open_shell(app: TerminalProgram) -> tuple[int, int]:
     """Opens a shell, and returns its columns and rows."""
-    offset = app.written
     app.send(b"x")
-    _await_prompt(app, offset)
+    time.sleep(1)  # its prompt may be drawn where another tab had one, and so not be sent
     _run(app, "stty size | sed 's/.*/size &./'")
     found = re.findall(r"size (\d+) (\d+)\.", screen(app.since(0)))
     return int(found[-1][1]), int(found[-1][0])
 
 
-def _await_prompt(program: TerminalProgram, offset: int) -> None:
-    _expect(program, lambda data: b"#" in visible(data), offset)
-    program.rest(0.5)
-
-
-def _expect(program: TerminalProgram, shown: Callable[[bytes], bool], offset: int = 0) -> None:
-    if program.when(shown, offset=offset, timeout=15) is None:
+def _expect(program: TerminalProgram, shown: Callable[[bytes], bool]) -> None:
+    if program.when(shown, timeout=15) is None:
         raise RuntimeError(f"timed out at this screen:\n{screen(program.since(0))}")
 
 
@@ -230,7 +228,7 @@ def _run(program: TerminalProgram, command: str, keys: list[float] | None = None
             raise RuntimeError(f"{command} did not end: {screen(program.since(0))}")
         offset = max(offset, end - 1)
         if keys is not None:
-            keys.append(_press(program, _DOWN if number % 8 < 4 else _UP, DNET.moved))
+            keys.append(_press(program, _UP if number % 2 else _DOWN, DNET.moved))
         time.sleep(0.05 + 0.013 * (number % 5))  # not in step with the frames
     ended = program.when(lambda data: _DONE in data, offset=offset)
     if keys is not None:

@@ -20,7 +20,7 @@ _WHOLE_SCREEN: tuple[tuple[Kind, str], ...] = (("escape", "c"), ("escape", "#8")
 #: Lines of text and SGR sequences in which no pen lasts past the end of a line. The last line may be cut anywhere.
 _PLAIN_LINES = re.compile(
     rb"(?:[ -~\x80-\xff]++|\r\n|\x1b\[0?0?m"
-    rb"|\x1b\[(?:(?!58)[0-9]{0,3};){0,15}(?!58)[0-9]{0,3}m[ -~\x80-\xff]*+(?!\r\n))*+(?:\r|\x1b\[?[0-9;]*)?"
+    rb"|\x1b\[(?:(?!58)[0-9]{0,3};){0,15}(?!58)[0-9]{0,3}m[ -~\x80-\xff]*+(?!\r\n))*(?:\r|\x1b\[?[0-9;]*)?"
 )
 _CSI = re.compile(r"([<-?]?)([0-9;:]*)([ -/]*[@-~])")
 #: Underline styles and colours. avt ignores the former, and reads the latter as other attributes.
@@ -156,7 +156,8 @@ class Emulator:
             return False
         # The cut between two slices can fall within a line break, a sequence or a character.
         lines = bytes(backlog[backlog.rfind(b"\n") + 1 :]) + data if backlog else data.removeprefix(b"\n")
-        if b"\n" not in data or not _PLAIN_LINES.fullmatch(lines):
+        plain = _PLAIN_LINES.match(lines) if b"\n" in data else None  # ``fullmatch`` would backtrack on failure
+        if plain is None or plain.end() < len(lines):
             return False
         if not all(char.isprintable() and cell_width(char) for char in non_ascii(lines)):
             return False
@@ -168,15 +169,18 @@ class Emulator:
                 return False
         backlog += data
         if len(backlog) >= _MAX_BACKLOG:
-            self._settle()
+            self._write_whole_lines()
         return True
+
+    def _write_whole_lines(self) -> None:
+        lines, newline, self._backlog = self._backlog.rpartition(b"\n")
+        with self._screen.guarded():
+            self._screen.write_lines((lines + newline).decode(errors="replace"))
 
     def _settle(self) -> None:
         if self._backlog:
-            lines, newline, rest = bytes(self._backlog).rpartition(b"\n")
-            self._backlog.clear()
-            with self._screen.guarded():
-                self._screen.write_lines((lines + newline).decode(errors="replace"))
+            self._write_whole_lines()
+            rest, self._backlog = bytes(self._backlog), bytearray()
             self._interpret(rest)
 
     # Sequences

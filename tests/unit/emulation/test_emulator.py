@@ -172,7 +172,7 @@ def test_flood_of_coloured_and_wide_text_gives_the_same_rows_as_a_trickle(seed: 
 def test_rows_that_nothing_has_read_count_towards_the_byte_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scrollback, "MAX_BYTES", 200_000)
     emulator = fed(("\x1b[31mx\x1b[0m" * 20 + "\r\n") * 5000)
-    assert 100_000 < sum(map(sys.getsizeof, emulator.rows(0, emulator.top))) <= 200_000
+    assert 300 < emulator.top - emulator.first < 1000  # a line has 202 bytes
     emulator.feed(b"\x1b[3J")
     assert emulator._screen.scrollback._bytes == 0
 
