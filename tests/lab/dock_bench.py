@@ -1,4 +1,4 @@
-"""Measures shells in the dock beside tmux: ``python -m tests.lab.dock_bench [--name LAB] [--against CHECKOUT] [PART…]``.
+"""Shells in the dock, beside tmux: ``python -m tests.lab.dock_bench [--name LAB] [--against CHECKOUT] [PART…]``.
 
 dnet-tui and tmux run on the manager of a lab, and open bash in the same container. tmux runs ``docker exec -it`` in a
 window of the size of the dock's pane, with as much scrollback. The programs take turns.
