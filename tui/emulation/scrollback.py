@@ -17,7 +17,7 @@ def _size(rows: list[str]) -> int:
     return len(rows) * _EMPTY + len(text) if text.isascii() else sum(map(str.__sizeof__, rows))
 
 
-class _Pending(NamedTuple):
+class _LazyRows(NamedTuple):
     """Rows that are made when they are first read, and the bytes that they take until then."""
 
     start: int
@@ -34,7 +34,7 @@ class Scrollback:
         self.first = 0
         """Number of the oldest row."""
         self._bytes = 0
-        self._pending: list[_Pending] = []
+        self._pending: list[_LazyRows] = []
 
     @property
     def stop(self) -> int:
@@ -53,7 +53,7 @@ class Scrollback:
 
     def extend_lazily(self, count: int, size: int, make: Callable[[], list[str]]) -> None:
         """Adds ``count`` rows without making them. In a flood, most are dropped before anything reads them."""
-        self._pending.append(_Pending(self.stop, self.stop + count, size, make))
+        self._pending.append(_LazyRows(self.stop, self.stop + count, size, make))
         self._bytes += size
         self.extend([""] * count)
 
