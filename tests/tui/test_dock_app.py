@@ -91,7 +91,7 @@ async def test_shell_keeps_its_state_while_the_user_is_elsewhere() -> None:
         await run(s, "export A=kept")
         await s.pilot.press(PREFIX, "underscore")
         await s.line("scale webapp1=5")
-        await s.see("webapp1 scaled from 3 to 5")
+        await s.until(lambda: s.replicas("webapp1") == 5, "the change")
         await s.pilot.press("2", PREFIX)
         await run(s, "echo was $A")
         await s.see("was kept")

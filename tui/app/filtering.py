@@ -64,8 +64,10 @@ class FilterInput:
         if self._edit is not None:
             text, self._edit = self._edit.text, None
             self._remember(text)
-            self._workspace.page.set_filter(text)
-            self._workspace.nav.amend(self._workspace.pages.location)
+            page = self._workspace.page
+            page.set_filter(text)
+            if page is self._workspace.pages.page:  # a page in the dock has no history
+                self._workspace.nav.amend(page.current_location)
             self._workspace.redraw_footer()
 
     def cancel(self) -> None:

@@ -141,6 +141,12 @@ class Screen:
 
     def write(self, text: str, *, keep: bool = True) -> int:
         """Passes text and whole sequences to avt. Returns how many rows scrolled off; ``keep`` saves them."""
+        scrolled = self._feed(text)
+        if scrolled and keep:
+            self._keep(scrolled)
+        return len(scrolled)
+
+    def _feed(self, text: str) -> list[Line]:
         pens = _PEN.findall(text) if "\x1b" in text else []
         split = (pens or self._styled) and not self.alternate
         self._styled = pens[-1] not in ("\x1b[m", "\x1b[0m") if pens else self._styled
@@ -151,9 +157,7 @@ class Screen:
             scrolled += lines
             if lines and scrolls:
                 self._clean_new_row(wrapped=scrolls[-1] != "\n")
-        if scrolled and keep:
-            self._keep(scrolled)
-        return len(scrolled)
+        return scrolled
 
     def _clean_new_row(self, *, wrapped: bool) -> None:
         """avt fills a row that scrolls in with the whole pen, so an underline would run on to the edge.
@@ -219,7 +223,7 @@ class Screen:
             make = partial(_rows_of_lines, middle, columns)
             self.scrollback.extend_lazily(count_rows(middle, columns), sys.getsizeof(middle), make)
         # The blank rows that now fill the screen are not part of the output.
-        self._keep(self._vt.feed_str("\r\n".join(last))[1][rows - 1 :])
+        self._keep(self._feed("\r\n".join(last))[rows - 1 :])
         self._changed.update(range(rows))
 
     def resize(self, columns: int, rows: int) -> None:

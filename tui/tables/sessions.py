@@ -6,10 +6,11 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
-from tui.render import RenderContext
+from tui.details.sheet import Sheet, one_row
+from tui.render import Detail, RenderContext
 from tui.tables.cells import name_column, text_column
 from tui.tables.spec import Column, TableSpec
-from tui.text.ago import span
+from tui.text.ago import size, span
 from tui.text.span import Line, muted
 from tui.text.symbols import state
 
@@ -27,6 +28,16 @@ def _state(shell: Shell, _: RenderContext) -> Line:
 
 def _container(shell: Shell, _: RenderContext) -> str:
     return "(node)" if shell.target.key.kind is Kind.NODE else shell.target.name
+
+
+def _detail(shell: Shell, ctx: RenderContext, cells: int) -> Detail:
+    ending = f"{shell.command} {shell.end or 'is running'}"
+    sheet = Sheet(ctx, cells)
+    sheet.fact("state", ending)
+    sheet.fact("cluster", shell.target.cluster)
+    sheet.fact("output", size(shell.received))
+    compact = (one_row("state", ending, cells=cells), one_row("output", size(shell.received), cells=cells))
+    return sheet.detail(shell.target.title, compact)
 
 
 def sessions_table(shells: Callable[[], Iterable[Shell]]) -> TableSpec[Shell]:
@@ -47,6 +58,7 @@ def sessions_table(shells: Callable[[], Iterable[Shell]]) -> TableSpec[Shell]:
         ),
         order=("cluster", "name"),
         fault=lambda shell, _: shell.end is not None and shell.end.code != 0,
+        detail=_detail,
         empty=("No shells in the dock.", "Open a shell on a container or node, then leave it with the dock's key."),
     )
 
