@@ -301,7 +301,7 @@ def test_the_whole_tutorial_in_one_terminal(machines: Lab) -> None:
 
 def test_shells_and_a_log_in_the_dock(swarm: Lab, tmp_path: Path) -> None:
     command = as_ops(swarm.nodes["one"], "--view", "services", via_swarm=False)
-    with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as app:
+    with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color", "COLUMNS": "80", "LINES": "24"}) as app:
         walk = DockWalk(app, swarm)
         # GIVEN unfinished work in a shell on each node, at 80x24
         walk.leave_nano_with_unsaved_text()

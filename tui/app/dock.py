@@ -518,7 +518,8 @@ class Dock:
                     0, BarItem(((f" {self._workspace.keymap.prefix_label}", "strong bold"), (" keys ", "muted")))
                 )
         if self._fills_screen:  # the header and the tab bar are hidden
-            cluster = ((f" {self._workspace.session.context} ", "strong bold"),)
+            session = self._workspace.session
+            cluster = ((f" {session.context} ", "strong bold" + " on_prodbg" * (session.mark == "production")),)
             status = self._workspace.screen.chrome.status
             right = [BarItem(status)] if status else [BarItem(cluster), *right]
         labels = [

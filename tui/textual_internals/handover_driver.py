@@ -121,6 +121,13 @@ class HandoverDriver(LinuxDriver):
         """Sets the ``termios`` attributes that are restored when the terminal is released."""
         self.attrs_before = attributes
 
+    def _get_terminal_size(self) -> tuple[int, int]:
+        """Asks the terminal. Textual prefers ``COLUMNS`` and ``LINES``, which do not change on a resize."""
+        with contextlib.suppress(OSError):
+            if all(size := os.get_terminal_size(1)):
+                return size.columns, size.lines
+        return super()._get_terminal_size()
+
     def flush(self) -> None:
         """Does nothing: Textual's writer thread flushes the output itself."""
 
