@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 import pytest
 from textual import events
 
-from backends.api import ExecRequest
+from backends.api import ExecRequest, LogBatch, LogLine
 from backends.engine.exec import HijackedExec
 from backends.errors import Unreachable
 from tests.tui.stage import SlowTypingClock, screen_text
@@ -326,3 +326,17 @@ async def test_typing_after_a_new_shell_failed_goes_nowhere(monkeypatch: pytest.
         await s.see("The node is down.")
         await s.pilot.press(*"_host db1", "enter")
         assert s.app.workspace.shell_with_keys is not None
+
+
+async def test_hidden_log_and_rollout_report_their_news() -> None:
+    async with docked() as s:
+        await s.line("logs webapp1")
+        s.app.workspace.go(Location("rollout", s.app.workspace.dock.current.page.targets))
+        await s.see("update")
+        await s.pilot.press("underscore", PREFIX, PREFIX, "underscore")
+        log, rollout = s.app.workspace.dock.tabs
+        assert s.app.workspace.dock.visible == []
+        log.page.buffer.append(LogBatch((LogLine(None, "stderr", "ERROR the disk is full"),)))
+        await s.until(lambda: log.news is News.ERROR, "the log's mark")
+        await s.line("scale webapp1=4")
+        await s.until(lambda: rollout.news is not News.NONE, "the rollout's mark")

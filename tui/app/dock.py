@@ -197,7 +197,7 @@ class Dock:
             return
         asker = asker or self._workspace
         text = "This removes the copy." if shell.one_off else f"{shell.command} is still running."
-        title = f"Close the shell in {shell.target.title}?"
+        title = f"Close the shell {shell.target.where}?"
         prompt = YesNo(asker, title, (text,), "close", lambda yes: self.close(tab) if yes else None)
         prompt.names_cluster = asker is self._workspace
         asker.open_dialog(prompt)

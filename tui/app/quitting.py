@@ -33,7 +33,7 @@ def confirm_leaving(
         for shell in one.shells:
             if shell.end is None or shell.one_off is not None:
                 fate = "will be closed" if shell.one_off is None else "will be closed, and the copy removed"
-                running.append(one.labelled(f"The shell in {shell.target.title} {fate}."))
+                running.append(one.labelled(f"The shell {shell.target.where} {fate}."))
         own_sent, own_dropped = _unfinished(one)
         if not (quitting and one.on_screen) and one.forward_count:
             running.append(one.labelled(f"{plural(one.forward_count, 'port forward')} will be stopped."))

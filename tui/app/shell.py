@@ -48,7 +48,7 @@ def banner(workspace: Workspace, title: str, command: str) -> str:
 def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
     """Describes how a shell or command ended. ``end`` is ``None`` if the user detached and there is no dock for it."""
     on_node = target.key.kind is Kind.NODE
-    what = f"{command} {'on' if on_node else 'in'} {target.title}"
+    what = f"{command} {target.where}"
     if end is None:
         # The engine does not stop a command whose terminal goes away. It was sent ctrl-c and ctrl-d, which not every
         # program exits on. sshd sends a hangup.
@@ -165,7 +165,7 @@ async def _open(
     request = replace(request, env=request.env or ("TERM=xterm-256color",), size=size)
     workspace.hint(f"opening {target.title}")
     session = await (one_off.open(request) if one_off is not None else _start(workspace, key, request))
-    target = replace(target, request=request)
+    target = replace(target, request=request, tools_note=tools_note)
     command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
     shell = into or Shell(target, one_off)
     if into is None:

@@ -47,6 +47,13 @@ class ShellTarget:
     node: str = ""
     service_id: str = ""
     task_id: str = ""
+    tools_note: str = ""
+    """Where a debug shell's programs come from, such as ``as root on worker1``."""
+
+    @property
+    def where(self) -> str:
+        """For example, ``in web.1 on worker1``, or ``on worker1``."""
+        return f"{'on' if self.key.kind is Kind.NODE and self.request.tools is None else 'in'} {self.title}"
 
     @property
     def title(self) -> str:
@@ -128,7 +135,7 @@ class Shell:
     def start(self, session: ExecSession, target: ShellTarget, command: str) -> None:
         """Connects a session. If an earlier one has ended, the output continues below its output."""
         if self.end is not None and self.emulator is not None:
-            note = clean(f"{self.command} {self.end}; new shell in {target.title}")
+            note = clean(f"{self.command} {self.end}; new shell {target.where}")
             gap = "\r\n" if self.emulator.cursor[0] or self.emulator.modes.alternate_screen else ""
             self.emulator.feed(f"\x18{self.reset}{gap}\x1b[J\x1b[7m {note} \x1b[0m\r\n".encode())
         self._session, self.command, self.end, self._active = session, command, None, time.monotonic()

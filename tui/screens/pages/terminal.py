@@ -211,7 +211,8 @@ class TerminalPage(TextPage):
     def title(self, ctx: RenderContext) -> Line:
         badge = _BADGES.get(self.ui.session.mark)
         title = self.shell.target.title.removeprefix("the ")
-        return (*((badge, (" ", "")) if badge else ()), (title, ""), (f"  {self.shell.command}", "muted"))
+        program = self.shell.target.tools_note or self.shell.command
+        return (*((badge, (" ", "")) if badge else ()), (title, ""), (f"  {program}", "muted"))
 
     def title_counts(self, ctx: RenderContext) -> Line:
         back = f"{plural(self.view.scrolled, 'line')} back" if self.view.scrolled else ""
