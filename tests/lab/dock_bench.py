@@ -57,6 +57,7 @@ OUTPUTS: dict[str, Callable[[random.Random], str]] = {
     "short": lambda rng: str(rng.randrange(10_000_000)),
     "coloured": lambda rng: _log_line(rng, colored=True),
     "unicode": lambda rng: f"{_log_line(rng)} user={rng.choice(('Zoë', 'José', 'Иван', '山田', 'ann', 'bob'))}",
+    "tabs": lambda rng: _log_line(rng).replace(" ", "\t", 4),
 }
 
 

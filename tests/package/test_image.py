@@ -141,6 +141,8 @@ def test_ui_names_the_missing_docker_run_options(swarm: Lab) -> None:
         app.answer("5")  # keys right after `s` are treated as shell input
         app.wait("━━ Networks")
         app.keys("n")
+        app.wait("Make changes without safeguards?")
+        app.answer("y")
         app.wait("Subnet")
         app.keys("x", "Tab", "Tab")
         app.type(f"{swarm.spec.subnet}0/24")
