@@ -161,7 +161,10 @@ async def test_sessions_list_leads_to_each_shell() -> None:
         await s.see("exited (7)")
         rows = [row.split() for row in screen_text(s.app).splitlines() if row[1:].lstrip().startswith("lab ")]
         assert [{"lab", "manager-1", "webapp1.1"} <= set(row) for row in rows] == [True, True]
-        await s.pilot.press("slash", *"running", "enter", "enter")
+        await s.pilot.resize_terminal(160, 48)
+        await s.pilot.press("slash", *"running", "enter")
+        await s.see("bash is running")
+        await s.pilot.press("enter")
         await s.see("IN SHELL")
 
 
