@@ -218,7 +218,7 @@ async def test_shell_is_detected_through_sh(shell: str) -> None:
 @pytest.mark.parametrize(("variable", "commands"), [("PATH=/bin", 1), ("node.role=data", 2), ("PS1=>", 2)])
 async def test_sh_execs_the_shell_unless_it_would_drop_a_variable(variable: str, commands: int) -> None:
     async def sh(exchange: Exchange) -> int:
-        await exchange.send(UPGRADED + (b"/bin/bash\r\n$ " if fake.specs[0]["Tty"] else frame(1, b"/bin/bash\n")))
+        await exchange.send(UPGRADED + (b"/bin/bash 7\r\n$ " if fake.specs[0]["Tty"] else frame(1, b"/bin/bash\n")))
         return 0
 
     async def bash(exchange: Exchange) -> int:
