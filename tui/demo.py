@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
 from backends.access.swarm_link import RelayPlan, RelayStatus, Route
-from backends.api import Engine, ExecRequest, ExecSession, Interest
+from backends.api import Completed, Engine, ExecRequest, ExecSession, Interest
 from backends.cluster import EngineCluster
-from backends.errors import AuthRefused, Unreachable
-from backends.model import Changes, Key
+from backends.errors import AuthRefused, TimedOut, Unreachable
+from backends.model import Changes, Key, Kind
 from backends.swarm import PER_NODE
 from backends.transport.local import SocketLink
 
@@ -90,7 +90,7 @@ class DemoNode(SocketLink):
 class DemoNodes:
     """Implements ``Nodes`` and ``SwarmLink`` for a demo in which SSH does not reach the nodes named ``without_ssh``."""
 
-    remote = local = automatic = False
+    local, remote, automatic = True, False, False
     relay_image = ""
     waiting = ()
     confirmation = ""
@@ -145,10 +145,24 @@ class DemoNodes:
     async def test(self, node_id: str, mapping: object) -> NodeAccessStatus:
         return NodeAccessStatus(problem=Unreachable("The demo makes no SSH connections."))
 
-    async def _no_host(self, *_: object, **__: object) -> NoReturn:
-        raise Unreachable("The demo simulates the nodes' engines, but not their hosts.")
+    async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
+        script = ("-c", " ".join(request.command)) if request.command else ()
+        return await self._cluster.exec_on_host(node_id, replace(request, command=("bash", *script), user="ops"))
 
-    shell = run = connect = _no_host
+    async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
+        session, output = await self.shell(node_id, ExecRequest((command,), tty=False)), b""
+        try:
+            async with asyncio.timeout(limit):
+                while data := await session.read():
+                    output += data
+                return Completed(await session.wait(), output, b"")
+        except TimeoutError as error:
+            raise TimedOut(f"The command did not finish within {limit:g} s.") from error
+        finally:
+            await session.close()
+
+    async def connect(self, node_id: str, host: str, port: int) -> NoReturn:
+        raise Unreachable("The demo's nodes make no TCP connections.")
 
 
 class DemoCluster(EngineCluster):
@@ -201,12 +215,19 @@ class DemoCluster(EngineCluster):
                 self.add(node.id, self._engine_for(link))
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        """Starts a command in a simulated container."""
+        """Starts a command in a simulated container, or a debug shell on a node."""
         from backends.fake.routes.execs import NODE_TOOLS
 
         if request.tools is not None:
             request = replace(request, command=request.command or ("bash",), env=(*request.env, NODE_TOOLS), tools=None)
+        if key.kind is Kind.NODE:
+            return await self.exec_on_host(key.id, replace(request, workdir="/root"))
         return await super().exec(key, request)
+
+    async def exec_on_host(self, node_id: str, request: ExecRequest) -> ExecSession:
+        from backends.fake.routes.execs import THE_HOST
+
+        return await (await self.engine_at(node_id)).exec(THE_HOST, request)
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
         node = self.snapshot.nodes.get(node_id)

@@ -364,9 +364,9 @@ def _ping(namespace: _Namespace, request: Obj) -> Obj:
     return {"pinged": results, "takes": request["limit"] if timed_out else 0.0}
 
 
-def pings(world: World, host: FakeHost, container: Obj, address: str) -> bool:
-    """Returns whether an address replies to a container's ping."""
-    request = {"do": "ping", "at": container["Id"], "to": [address], "sizes": [84], "limit": 1}
+def pings(world: World, host: FakeHost, container_id: str, address: str) -> bool:
+    """Returns whether an address replies to a ping from a container, or from the host if the ID is empty."""
+    request = {"do": "ping", "at": container_id, "to": [address], "sizes": [84], "limit": 1}
     return bool(handle_request(world, host.node_id, request).get("pinged", [{}])[0].get("result") == "ok")
 
 

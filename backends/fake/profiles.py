@@ -24,8 +24,12 @@ class Profile:
     memory: int = 64
     """Memory use in MiB."""
     os: str = "Debian GNU/Linux 12 (bookworm)"
+    programs: tuple[str, ...] = ("nano",)
+    """The interactive programs that its shell can start."""
 
 
+#: Stands for a node's own operating system.
+HOST_IMAGE = "dnet-tui/host"
 _ALPINE = "Alpine Linux v3.20"
 _PHP = """<?php
 $servername = "mysql";
@@ -53,7 +57,16 @@ PROFILES: dict[str, Profile] = {
         memory=41,
     ),
     "hshar/mysql": Profile(
-        ("bash", "sh"), "root", "/", ("mysqld",), (("mysql", "mysqld"),), "mysql", cpu=7.0, memory=412
+        ("bash", "sh"),
+        "root",
+        "/",
+        ("mysqld",),
+        (("mysql", "mysqld"),),
+        "mysql",
+        {"/var/lib/mysql/courses/course_details": "course_name\tcourse_id\ndocker\t1\nswarm\t2\n"},
+        cpu=7.0,
+        memory=412,
+        programs=("mysql", "nano"),
     ),
     "traefik": Profile(
         ("ash", "sh"), "root", "/", ("traefik", "--providers.swarm"), (), "traefik", os=_ALPINE, cpu=4.0, memory=96
@@ -100,6 +113,14 @@ PROFILES: dict[str, Profile] = {
     ),
     "registry": Profile(("ash", "sh"), "root", "/", ("registry", "serve"), (), "logfmt", os=_ALPINE, memory=25),
     "busybox": Profile(("ash", "sh"), "root", "/", ("sleep", "infinity"), (), "plain", memory=2),
+    HOST_IMAGE: Profile(
+        ("bash", "sh"),
+        "root",
+        "/home/ops",
+        ("/sbin/init",),
+        (("root", "containerd"), ("root", "dockerd"), ("root", "sshd")),
+        files={"/etc/resolv.conf": "nameserver 10.20.0.1\n"},
+    ),
     "gcr.io/distroless/static": Profile((), "nonroot", "/", ("/app",), (), "plain", os="", memory=9),
 }
 

@@ -215,7 +215,7 @@ class NodeReach:
             journaled=not journal_problem(session.journal),
             confirmation="" if all(plan.problem for plan in plans) else name,
             helpers=bool(plans) and self._cluster.inside.helpers is None,
-            command="" if nodes.remote else own_machine_command(ctx.snapshot, local=nodes.local),
+            command="" if nodes.remote else own_machine_command(ctx.snapshot, local=nodes.local and not session.demo),
             again=again,
         )
 

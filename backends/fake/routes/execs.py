@@ -3,21 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import struct
 from dataclasses import dataclass, field
+from ipaddress import IPv4Address
 
 from backends.fake.api import Api, route
 from backends.fake.endpoints import endpoint_index
 from backends.fake.engine_json import Obj, hex_id
 from backends.fake.http import Hijack, HttpError, HttpRequest, HttpResponse, head, json_response
+from backends.fake.kernel import interfaces_of
+from backends.fake.make.container import PATH
 from backends.fake.probe import pings
-from backends.fake.profiles import profile_of
+from backends.fake.profiles import HOST_IMAGE, Profile, profile_of
 from backends.fake.shell.commands import COMMANDS, ShellState
 from backends.fake.shell.files import Files
 from backends.fake.shell.shell import Exit, FakeShell
 
 #: An exec with this variable simulates a debug shell: the node's programs in the container's network namespace.
 NODE_TOOLS = "DNET_NODE_TOOLS=1"
+#: An exec in this "container" simulates a login on the engine's host.
+THE_HOST = "the-host"
 
 
 @dataclass(eq=False)
@@ -77,12 +83,12 @@ class Pipe:
         return await self._reader.read(65536)
 
 
-def refusal(execution: Execution, shells: tuple[str, ...], api_version: str) -> tuple[int, str] | None:
+def refusal(execution: Execution, profile: Profile, api_version: str) -> tuple[int, str] | None:
     """Returns (exit code, error message) if the exec's program does not exist in the image, else ``None``."""
     program = execution.argv[0] if execution.argv else ""
     name = program.rpartition("/")[2]
     # an image without any shell has no other tools either
-    if name in shells or (shells and (name in COMMANDS or name in ("sleep", "exit", "dd"))):
+    if profile.shells and name in (*profile.shells, *profile.programs, *COMMANDS, "sleep", "exit", "dd"):
         return None
     where = "no such file or directory" if "/" in program else "executable file not found in $PATH"
     if "/" in program:
@@ -113,11 +119,40 @@ def _with_node_tools(container: Obj) -> Obj:
     return container | {"Id": f"{container['Id']}/node", "Config": config, "Mounts": [], "Path": "init", "Args": []}
 
 
+def _target(api: Api, ref: str) -> Obj:
+    """Returns the running container ``ref``, or the host in the form of one. Raises ``HttpError`` 404 or 409."""
+    if ref == THE_HOST:
+        profile = profile_of(HOST_IMAGE)
+        config = {"Image": HOST_IMAGE, "Hostname": api.host.name, "Env": [PATH], "WorkingDir": profile.workdir}
+        path, networks = profile.command[0], {"Networks": dict[str, Obj]()}
+        return {"Id": ref, "Config": config, "Path": path, "Args": [], "Mounts": [], "NetworkSettings": networks}
+    container = api.world.find_container(api.host, ref)
+    if container["State"]["Paused"]:
+        raise HttpError(409, f"container {container['Id']} is paused, unpause the container before exec")
+    if not container["State"]["Running"]:
+        raise HttpError(409, f"container {container['Id']} is not running")
+    return container
+
+
+def _emit(api: Api, execution: Execution, action: str, **attributes: str) -> None:
+    if (container := api.host.containers.get(execution.container_id)) is not None:
+        api.world.emit_container(api.host, container, action, 0.0, execID=execution.id, **attributes)
+
+
+def _resolve(api: Api, container: Obj, name: str) -> str:
+    """Returns the address of a name, as a program in ``container`` finds it; empty if there is none."""
+    with contextlib.suppress(ValueError):
+        return str(IPv4Address("127.0.0.1" if name == "localhost" else name))
+    host = api.world.hosts.get(name)
+    return next(iter(endpoint_index(api.world).resolve(container, name)), host.address if host else "")
+
+
 async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int:
     """Runs an exec to completion and returns its exit code."""
-    seen = _with_node_tools(container) if NODE_TOOLS in execution.env else container
+    is_host = container["Id"] == THE_HOST
+    seen = _with_node_tools(container) if NODE_TOOLS in execution.env and not is_host else container
     profile = profile_of(seen["Config"]["Image"])
-    refused = refusal(execution, profile.shells, api.host.api)
+    refused = refusal(execution, profile, api.host.api)
     if refused is not None:
         pipe.write(refused[1].encode() + b"\r\n")
         await pipe.flush()
@@ -127,7 +162,6 @@ async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int
         return await _page(pipe, container["Config"]["Hostname"])
     if name == "dd":
         return await _dd(pipe, files_of(api, seen), execution)
-    index = endpoint_index(api.world)
     session = ShellState(
         seen,
         files_of(api, seen),
@@ -138,10 +172,10 @@ async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int
         env=execution.env,
         now=api.world.now,
         size=lambda: execution.size,
-        resolve=lambda hostname: next(
-            iter(["127.0.0.1"] if hostname == "localhost" else index.resolve(container, hostname)), ""
-        ),
-        pings=lambda address: pings(api.world, api.host, container, address),
+        resolve=lambda name: _resolve(api, container, name),
+        pings=lambda address: pings(api.world, api.host, "" if is_host else container["Id"], address),
+        interfaces=lambda: interfaces_of(api.world, api.host, None if is_host else container),
+        containers=api.host.containers.values() if is_host else None,
     )
     shell = FakeShell(session, pipe)
     try:
@@ -184,8 +218,7 @@ async def _page(pipe: Pipe, name: str) -> int:
 @route("POST", "/containers/{id}/exec")
 def create(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Creates an exec. Raises ``HttpError`` 409 if the container is not running."""
-    container = api.world.find_container(api.host, ref)
-    _require_running(container)
+    container = _target(api, ref)
     body = request.json()
     if not body.get("Cmd"):
         raise HttpError(400, "No exec command specified")
@@ -203,15 +236,8 @@ def create(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
         size=(size[1], size[0]) if size else (80, 24),
     )
     api.host.execs[key] = execution
-    api.world.emit_container(api.host, container, f"exec_create: {' '.join(execution.argv)}", execID=key)
+    _emit(api, execution, f"exec_create: {' '.join(execution.argv)}")
     return json_response({"Id": key}, 201)
-
-
-def _require_running(container: Obj) -> None:
-    if container["State"]["Paused"]:
-        raise HttpError(409, f"container {container['Id']} is paused, unpause the container before exec")
-    if not container["State"]["Running"]:
-        raise HttpError(409, f"container {container['Id']} is not running")
 
 
 def _find(api: Api, ref: str) -> Execution:
@@ -225,8 +251,7 @@ def _find(api: Api, ref: str) -> Execution:
 def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
     """Starts an exec and hijacks the HTTP connection for its input and output."""
     execution = _find(api, ref)
-    container = api.world.find_container(api.host, execution.container_id)
-    _require_running(container)
+    container = _target(api, execution.container_id)
     if execution.exit_code is not None or execution.running:
         raise HttpError(409, f"exec command {execution.id} has already run")
     media = "application/vnd.docker." + ("raw-stream" if execution.tty else "multiplexed-stream")
@@ -236,8 +261,7 @@ def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
     async def hijacked(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         pipe = Pipe(reader, writer, tty=execution.tty, head=response_head)
         execution.running = True
-        command = " ".join(execution.argv)
-        api.world.emit_container(api.host, container, f"exec_start: {command}", execID=execution.id)
+        _emit(api, execution, f"exec_start: {' '.join(execution.argv)}")
         code = 137
         try:
             execution.task = asyncio.ensure_future(run(api, execution, container, pipe))
@@ -251,8 +275,7 @@ def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
         finally:
             execution.running = False
             execution.exit_code = code
-            if container["Id"] in api.host.containers:
-                api.world.emit_container(api.host, container, "exec_die", execID=execution.id, exitCode=str(code))
+            _emit(api, execution, "exec_die", exitCode=str(code))
 
     return Hijack(hijacked)
 

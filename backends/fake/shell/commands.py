@@ -7,10 +7,13 @@ from __future__ import annotations
 
 import posixpath
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
+from ipaddress import ip_interface
 
 from backends.fake.engine_json import Obj
+from backends.fake.kernel import LOOPBACK, Nic
 from backends.fake.profiles import profile_of
+from backends.fake.rows import status
 from backends.fake.shell.files import Files
 
 
@@ -31,7 +34,10 @@ class ShellState:
         size: Callable[[], tuple[int, int]] = lambda: (80, 24),
         resolve: Callable[[str], str] = lambda name: "",
         pings: Callable[[str], bool] = lambda address: True,
+        interfaces: Callable[[], Sequence[Nic]] = lambda: (LOOPBACK,),
+        containers: Collection[Obj] | None = None,
     ) -> None:
+        """``containers`` are those that ``docker ps`` lists. Only a node has that command."""
         self.container = container
         self.files = files
         self.profile = profile_of(container["Config"]["Image"])
@@ -42,23 +48,25 @@ class ShellState:
         self.hostname = container["Config"]["Hostname"]
         self.now = now
         self.size = size
-        self.resolve, self.pings = resolve, pings
+        self.resolve, self.pings, self.interfaces, self.containers = resolve, pings, interfaces, containers
         self.running = ""
         self.history: list[str] = []
         pairs = [
             *container["Config"]["Env"],
             f"HOSTNAME={self.hostname}",
-            f"HOME=/{'root' if self.user == 'root' else ''}",
+            f"HOME={'/root' if self.user == 'root' else self.profile.workdir}",
         ]
         self.env = dict(p.split("=", 1) for p in [*pairs, *(["TERM=xterm"] if tty else []), *(env or [])] if "=" in p)
-        self.addresses = {
-            n: e["IPAddress"] for n, e in container["NetworkSettings"]["Networks"].items() if e["IPAddress"]
-        }
 
     def path(self, path: str) -> str:
         home = self.env.get("HOME", "/root")
         path = home + path[1:] if path == "~" or path.startswith("~/") else path
         return posixpath.normpath(posixpath.join(self.cwd, path))
+
+    def has(self, program: str) -> bool:
+        if program == "docker":
+            return self.containers is not None
+        return program in (*COMMANDS, *self.profile.shells, *self.profile.programs)
 
     def format_error(self, text: str) -> str:
         """Prefixes an error message with the shell's name, as in ``bash: …``."""
@@ -263,7 +271,7 @@ def _mv(sh: ShellState, args: list[str], stdin: str) -> Result:
 @command("hostname")
 def _hostname(sh: ShellState, args: list[str], stdin: str) -> Result:
     if "i" in options(args)[0]:
-        return 0, " ".join(sh.addresses.values()) + "\n"
+        return 0, " ".join(nic.address.partition("/")[0] for nic in sh.interfaces()[1:] if nic.address) + "\n"
     return 0, f"{sh.hostname}\n"
 
 
@@ -305,12 +313,32 @@ def _uname(sh: ShellState, args: list[str], stdin: str) -> Result:
 
 @command("ip", "ifconfig")
 def _ip(sh: ShellState, args: list[str], stdin: str) -> Result:
+    nics = sh.interfaces()
     if args and args[0].startswith("r"):
-        return 0, "default via 172.18.0.1 dev eth0\n"
-    lines = ["1: lo: <LOOPBACK,UP> mtu 65536", "    inet 127.0.0.1/8 scope host lo"]
-    for n, address in enumerate(sh.addresses.values()):
-        lines += [f"{n + 2}: eth{n}: <BROADCAST,MULTICAST,UP> mtu 1450", f"    inet {address}/24 scope global eth{n}"]
-    return 0, "\n".join(lines) + "\n"
+        lines = [f"default via {nic.gateway} dev {nic.name}" for nic in nics if nic.gateway][-1:]
+        lines += [f"{ip_interface(nic.address).network} dev {nic.name}" for nic in nics[1:] if nic.address]
+    else:
+        lines = []
+        for nic in nics:
+            flags, scope = ("LOOPBACK", "host") if nic is LOOPBACK else ("BROADCAST,MULTICAST", "global")
+            lines.append(f"{nic.number}: {nic.name}: <{flags},UP> mtu {nic.mtu}")
+            lines += [f"    inet {nic.address} scope {scope} {nic.name}"] if nic.address else []
+    return 0, "".join(f"{line}\n" for line in lines)
+
+
+@command("docker")
+def _docker(sh: ShellState, args: list[str], stdin: str) -> Result:
+    flags, words = options(args)
+    if words not in (["ps"], ["container", "ls"]):
+        return 1, "docker: only docker ps is simulated here; type other commands after : in dnet-tui\n"
+    rows = [("CONTAINER ID", "STATUS", "NAMES")]
+    rows += [
+        (one["Id"][:12], status(one, sh.now()), one["Name"][1:])
+        for one in sh.containers or ()
+        if one["State"]["Running"] or "a" in flags
+    ]
+    width = max(len(row[1]) for row in rows)
+    return 0, "".join(f"{id}   {state:{width}}   {name}\n" for id, state, name in rows)
 
 
 @command("nslookup", "getent")
@@ -349,11 +377,11 @@ def _stty(sh: ShellState, args: list[str], stdin: str) -> Result:
 @command("which", "type", "command")
 def _which(sh: ShellState, args: list[str], stdin: str) -> Result:
     names = [a for a in args if not a.startswith("-")]
-    paths = [f"/bin/{n}" for n in names if n in COMMANDS or n in sh.profile.shells]
+    paths = [f"/bin/{n}" for n in names if sh.has(n)]
     return (0 if paths else 127), "".join(f"{p}\n" for p in paths)
 
 
 @command("help")
 def _help(sh: ShellState, args: list[str], stdin: str) -> Result:
-    names = " ".join(sorted(COMMANDS))
-    return 0, f"This container is part of a simulated swarm. Available commands:\n{names} sleep exit\n"
+    names = {*filter(sh.has, COMMANDS), *sh.profile.programs, "sleep", "exit"}
+    return 0, f"This shell is part of a simulated swarm. Available commands:\n{' '.join(sorted(names))}\n"

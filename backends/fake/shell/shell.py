@@ -6,99 +6,14 @@ import asyncio
 import posixpath
 import re
 import shlex
-from typing import Protocol
 
 from backends.fake.shell.commands import COMMANDS, ShellState
+from backends.fake.shell.mysql import mysql
+from backends.fake.shell.nano import nano
+from backends.fake.shell.terminal import Console, Terminal
 
-
-class Terminal(Protocol):
-    """Input and output channel of the simulated shell."""
-
-    def write(self, data: bytes) -> None:
-        """Buffers the shell's output. It is sent when ``flush`` or ``read`` is next called."""
-
-    async def flush(self) -> None:
-        """Sends the queued output."""
-
-    async def read(self) -> bytes:
-        """Returns the next chunk of input, or ``b""`` at EOF."""
-
-
-class LineReader:
-    """Line editor with echo. Supports backspace, ^U, ^W, ^L, ^C, ^D and the up and down arrows."""
-
-    def __init__(self, terminal: Terminal, *, echo: bool, history: list[str]) -> None:
-        self._terminal = terminal
-        self._echo = echo
-        self._history = history
-        self._pending = b""
-
-    async def line(self, prompt: str) -> str | None:
-        """Returns the next line without its terminator, or ``None`` at EOF."""
-        self._out(prompt)
-        text = bytearray()
-        position = len(self._history)
-        while True:
-            if not self._pending:
-                self._pending = await self._terminal.read()
-                if not self._pending:
-                    return text.decode("utf-8", "surrogateescape") if text else None
-            byte, self._pending = self._pending[:1], self._pending[1:]
-            if byte in (b"\r", b"\n"):
-                self._out("\r\n")
-                return text.decode("utf-8", "surrogateescape")
-            if not self._echo:
-                text += byte
-            elif byte == b"\x04":
-                if not text:
-                    return None
-            elif byte == b"\x03":
-                self._out("^C\r\n")
-                self._out(prompt)
-                text.clear()
-            elif byte in (b"\x7f", b"\x08"):
-                self._erase(text, 1)
-            elif byte == b"\x15":
-                self._erase(text, len(text))
-            elif byte == b"\x17":
-                before, space, _ = text.rstrip(b" ").rpartition(b" ")
-                self._erase(text, len(text) - len(before) - len(space))
-            elif byte == b"\x0c":
-                self._out("\x1b[H\x1b[2J" + prompt + text.decode("utf-8", "replace"))
-            elif byte == b"\x1b":
-                position = self._arrow(text, position)
-            elif byte == b"\t" or byte >= b" ":
-                text += byte
-                self._terminal.write(byte)
-
-    def _out(self, text: str) -> None:
-        if self._echo:
-            self._terminal.write(text.encode())
-
-    def _erase(self, text: bytearray, count: int) -> None:
-        removed = text[len(text) - count :].decode("utf-8", "replace")
-        # Delete a multi-byte character as a whole.
-        while text and count and text[len(text) - count] & 0xC0 == 0x80:
-            count += 1
-            removed = text[len(text) - count :].decode("utf-8", "replace")
-        if count and text:
-            del text[len(text) - count :]
-            self._out("\b \b" * len(removed))
-
-    def _arrow(self, text: bytearray, position: int) -> int:
-        if self._pending[:2] not in (b"[A", b"[B"):
-            if self._pending[:1] == b"[":
-                self._pending = self._pending[2:]
-            return position
-        step = -1 if self._pending[:2] == b"[A" else 1
-        self._pending = self._pending[2:]
-        position = max(0, min(len(self._history), position + step))
-        self._erase(text, len(text))
-        text += (self._history[position] if position < len(self._history) else "").encode("utf-8", "surrogateescape")
-        self._terminal.write(bytes(text))
-        return position
-
-
+#: The interactive programs. ``Profile.programs`` says which of them an image has.
+_PROGRAMS = {"mysql": mysql, "nano": nano}
 #: Placeholder of a dollar sign within single quotes, which is not expanded.
 _LITERAL = "\ue000"
 
@@ -116,6 +31,8 @@ class FakeShell:
 
     def __init__(self, session: ShellState, terminal: Terminal) -> None:
         self.session, self.terminal = session, terminal
+        self._console = Console(terminal, tty=session.tty)
+        self.show = self._console.show
         self.code = 0
         """Exit code of the last command."""
 
@@ -124,31 +41,24 @@ class FakeShell:
         """The prompt, in the style of the image's shell."""
         mark = "#" if self.session.user == "root" else "$"
         if self.session.name == "bash":
-            return f"{self.session.user}@{self.session.hostname}:{self.session.cwd}{mark} "
+            folder = "~" if self.session.cwd == self.session.env["HOME"] != "/" else self.session.cwd
+            return f"{self.session.user}@{self.session.hostname}:{folder}{mark} "
         return f"{self.session.cwd} {mark} "
 
     async def interact(self) -> int:
         """Runs the interactive loop until the shell exits; returns the exit code."""
-        reader = LineReader(self.terminal, echo=self.session.tty, history=self.session.history)
         while True:
-            line = await reader.line(self.prompt if self.session.tty else "")
+            line = await self._console.line(self.prompt, self.session.history)
             if line is None:
                 if self.session.tty:
                     self.show("exit\n" if self.session.name == "bash" else "\n")
                 await self.terminal.flush()
                 return self.code
-            if line.strip():
-                self.session.history.append(line)
             try:
                 await self.script(line)
             except Exit as end:
                 await self.terminal.flush()
                 return end.code
-
-    def show(self, text: str) -> None:
-        """Writes text, translating LF to CRLF on a terminal."""
-        data = text.encode("utf-8", "surrogateescape")
-        self.terminal.write(data.replace(b"\n", b"\r\n") if self.session.tty else data)
 
     async def script(self, text: str) -> int:
         """Runs a shell script and returns its exit code. The ``exit`` command raises ``Exit``.
@@ -231,7 +141,9 @@ class FakeShell:
             if len(args) > 1 and args[0].startswith("-") and args[0].endswith("c"):
                 return await self.script(args[1]), ""
             return 0, ""
-        if name in COMMANDS:
+        if name in self.session.profile.programs:
+            return await _PROGRAMS[name](self.session, self._console, args), ""
+        if self.session.has(name):
             return COMMANDS[name](self.session, args, stdin)
         return 127, self.session.format_error(
             f"{words[0]}: command not found" if self.session.name == "bash" else f"{words[0]}: not found"
