@@ -32,9 +32,10 @@ async def docked(size=(120, 40), **options) -> AsyncIterator[Stage]:
 
 
 async def open_shell(s: Stage, service: str = "webapp1") -> None:
-    count = len(s.app.workspace.shells)
+    shells = s.app.workspace.shells
+    count = len(shells.open)
     await s.line(f"exec {service}")
-    await s.until(lambda: len(s.app.workspace.shells) > count and s.app.workspace.shells[-1].received > 0, "a prompt")
+    await s.until(lambda: len(shells.open) > count and shells.open[-1].received > 0, "a prompt")
     await s.see("IN SHELL")
 
 
@@ -103,7 +104,7 @@ async def test_program_sees_the_size_of_its_pane() -> None:
         for keys, size in (((), "10 80"), ((PREFIX, "f"), "21 80"), ((PREFIX, "f", PREFIX, "minus", "enter"), "7 80")):
             await s.pilot.press(*keys)
             await s.see("80×" + size.split()[0])
-            await s.until(lambda: not s.app.workspace.shells[0]._resized.is_set(), "the resize")
+            await s.until(lambda: not s.app.workspace.shells.open[0]._resized.is_set(), "the resize")
             await s.pilot.pause(0.05)
             await run(s, "stty size")
             await s.see(f"\n{size}\n")
@@ -145,7 +146,7 @@ async def test_closing_and_quitting_ask_about_a_running_shell() -> None:
         await s.pilot.press("n", "W")
         await s.see("Close the shell in webapp1.")
         await s.pilot.press("y")
-        await s.until(lambda: not s.app.workspace.shells and not s.app.workspace.has_dock, "the end of the dock")
+        await s.until(lambda: not s.app.workspace.shells.open and not s.app.workspace.has_dock, "the end of the dock")
         await s.gone("webapp1.1 on manager-1")
         assert s.app.workspace.page is s.app.workspace.pages.page
 
@@ -219,7 +220,7 @@ async def test_hidden_tabs_are_marked() -> None:
         await open_shell(s)
         await s.pilot.press(PREFIX, "E", PREFIX, "escape")
         dock = s.app.workspace.dock
-        (shell,), (terminal, event_list) = s.app.workspace.shells, dock.tabs
+        (shell,), (terminal, event_list) = s.app.workspace.shells.open, dock.tabs
         for command, news in ((b"pwd\r", News.OUTPUT), (b"exit 1\r", News.ERROR)):
             shell.send(command)
             await s.until(lambda: terminal.news is news, news.name)  # noqa: B023
@@ -280,7 +281,7 @@ async def test_returning_to_a_shell_that_has_ended_meanwhile_is_harmless() -> No
     async with docked() as s:
         await open_shell(s)
         await s.pilot.press(PREFIX, "escape")
-        s.app.workspace.shells[0].send(b"exit\r")
+        s.app.workspace.shells.open[0].send(b"exit\r")
         await s.see("exited with code 0")
         await s.pilot.press(PREFIX, *"pwd", "enter", *"hr")
         assert s.app.workspace.shell_with_keys is not None
@@ -290,7 +291,7 @@ async def test_escape_in_the_same_batch_as_x_frees_the_keyboard() -> None:
     async with docked() as s:
         workspace = s.app.workspace
         workspace.run_shell(workspace.page.targets[0], ExecRequest())
-        workspace.cancel_shell()
+        workspace.shells.cancel()
         await s.pilot.press("2")
         assert workspace.location.view == "nodes"
 

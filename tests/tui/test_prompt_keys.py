@@ -244,7 +244,7 @@ async def test_keys_typed_for_a_shell_never_reach_the_list(shell_started: asynci
         workspace = s.app.workspace
         # GIVEN a shell that is being opened
         await s.pilot.press("x")
-        assert workspace.shell_active
+        assert workspace.shells.is_busy
         # WHEN its first line is typed THEN it is kept for it, in order
         await s.pilot.press(*"redis-cli", "enter", "up")
         assert await workspace.typed_ahead.drain(s.app.enqueue_key) == b"redis-cli\r\x1b[A"
@@ -260,7 +260,7 @@ async def test_esc_cancels_a_shell_that_is_opening(shell_started: asyncio.Event)
     async with stage("containers") as s:
         await s.pilot.press("x", "r", "escape")
         await s.see("keys typed for the shell were dropped")
-        assert not s.app.workspace.shell_active
+        assert not s.app.workspace.shells.is_busy
 
 
 async def test_keys_typed_for_a_refused_shell_are_dropped(clock: ManualClock) -> None:

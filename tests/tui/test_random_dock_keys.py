@@ -95,10 +95,10 @@ class PaneObserver(Observer):
         self.badge = next((badge for badge in (LIVE, ENDED, MENU) if rows[-1].startswith(f" {badge} ")), "")
         if self.at_shell and self.badge not in (LIVE, ENDED):
             self.wrong.append("the shell lost the keyboard by itself")
-        if not workspace.shell_active:
+        if not workspace.shells.is_busy:
             self.old = None
         elif self.old is None:
-            self.old = {shell._session for shell in workspace.shells if shell.received}
+            self.old = {shell._session for shell in workspace.shells.open if shell.received}
         if workspace.overlay_takes_keys:
             return  # an open prompt applies to the rows seen when it was opened
         covered = workspace.prompt_pane.prompt is not None  # by a progress report, which takes no keys
@@ -195,7 +195,7 @@ async def test_keys_reach_only_the_focused_pane(
         await press(PREFIX, "escape")
         await open_shell(s)
         await press("ctrl+d")
-        await s.until(lambda: workspace.shells[1].end is not None, "the end of the shell")
+        await s.until(lambda: workspace.shells.open[1].end is not None, "the end of the shell")
         await press("r", "y", PREFIX, "1", "r", "y", "enter")
         # WHEN random keys follow THEN each goes only where the screen said, and nothing fails
         while observer.counts.total() < KEYS:

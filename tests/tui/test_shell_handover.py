@@ -138,7 +138,7 @@ async def test_failure_restores_the_terminal_and_ends_the_shell(terminal, monkey
 async def test_cancellation_does_not_resume_drawing(terminal) -> None:
     async with terminal() as real:
         await real.open()
-        real.s.app.workspace.cancel_shell()
+        real.s.app.workspace.shells.cancel()
         await real.s.until(lambda: real.program.closed, "the end of the shell")
         assert real.s.app.workspace.bridge._paused
 
@@ -161,10 +161,10 @@ async def test_only_an_unexpected_end_holds_the_terminal(terminal) -> None:
             await real.s.until(lambda: bool(real.notice) or not real.handed_over, "the end")
             assert (text in real.notice, real.handed_over) == (held, held)
             real.enter.set()
-            await real.s.until(lambda: real.program.closed and not real.s.app.workspace.shell_active, "the app")
-            assert len(real.s.app.workspace.shells) == held
-            for shell in real.s.app.workspace.shells:
-                await real.s.app.workspace.close_shell(shell)
+            await real.s.until(lambda: real.program.closed and not real.s.app.workspace.shells.is_busy, "the app")
+            assert len(real.s.app.workspace.shells.open) == held
+            for shell in real.s.app.workspace.shells.open:
+                await real.s.app.workspace.shells.close(shell)
             real.s.app.main.toast.hide()
 
 
@@ -186,7 +186,7 @@ async def test_next_shell_can_open_while_the_last_is_still_closing(terminal) -> 
         first.may_close.clear()
         await real.open()
         first.exit(0)
-        await real.s.until(lambda: not real.s.app.workspace.shell_active, "the app")
+        await real.s.until(lambda: not real.s.app.workspace.shells.is_busy, "the app")
         real.program = Program()
         await real.open()
         real.prefix.set()

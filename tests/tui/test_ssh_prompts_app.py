@@ -278,13 +278,13 @@ async def test_keys_typed_for_a_shell_select_no_replica(monkeypatch: pytest.Monk
         await pilot.press("x", *"redis-cli", "enter")
         # THEN all that is typed is dropped, and that is reported
         await until(pilot, app, "Shell into web", "too soon")
-        assert not app.workspace.shell_active
+        assert not app.workspace.shells.is_busy
         # WHEN keys come that are meant for it THEN it is opened
         clock.advance(1)
         cluster_of(app).exec = lambda *_: asyncio.Event().wait()  # type: ignore[method-assign,assignment,return-value]
         await pilot.press("enter")
         clock.advance(0.2)
-        assert app.workspace.shell_active
+        assert app.workspace.shells.is_busy
 
 
 async def test_login_prompt_does_not_consume_keys_typed_for_the_shell(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -181,8 +181,7 @@ class OpenClusters:
 
     def _exit(self) -> None:
         """Exits. Shells are closed first, so that the user sees the error if a copy of a service is left behind."""
-        closing: list[Awaitable[None]] = [one.stop_opening_shells() for one in self.all if one.opening_shells]
-        closing += [one.close_shell(shell) for one in self.all for shell in tuple(one.shells)]
+        closing = [work for workspace in self.all for work in workspace.shells.close_all()]
 
         async def exit_when_removed() -> None:
             if not any(await asyncio.gather(*closing, return_exceptions=True)):

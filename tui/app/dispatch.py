@@ -45,7 +45,7 @@ def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext)
             return
         if inspect.isawaitable(result):
             workspace.start_task(_finish(result), action.title)
-    if action.id in SHELLS and not workspace.shell_active and not workspace.dialog.has_keys:
+    if action.id in SHELLS and not workspace.shells.is_busy and not workspace.dialog.has_keys:
         workspace.input_guard.interrupt()  # no shell opened, so the keys typed for it are dropped
 
 

@@ -108,8 +108,8 @@ class Dock:
             "hide": self._hide,
             "events": lambda: self.enter(self.open(Location("events"))),
             "sessions": lambda: workspace.go(Location("sessions")),
-            "shell": lambda: self._with_shell(workspace.reopen_shell),
-            "terminal": lambda: self._with_shell(workspace.hand_terminal_to),
+            "shell": lambda: self._with_shell(workspace.shells.reopen),
+            "terminal": lambda: self._with_shell(workspace.shells.hand_terminal_to),
             "literal": lambda: self._with_shell(self._send_prefix),
         }
 
@@ -204,15 +204,15 @@ class Dock:
 
     def close(self, tab: Tab) -> None:
         if tab.terminal is not None:
-            self._workspace.close_shell(tab.terminal.shell)
+            self._workspace.shells.close(tab.terminal.shell)
         else:
             self.remove(tab)
 
     def remove(self, tab: Tab) -> None:
         if tab not in self.tabs:
             return
-        if tab.terminal is not None and self._workspace.shell_active:
-            self._workspace.cancel_shell()  # it may be about to take over this pane
+        if tab.terminal is not None and self._workspace.shells.is_busy:
+            self._workspace.shells.cancel()  # it may be about to take over this pane
         if tab is self.current and self.focus is not Focus.PAGE:
             self._set_focus(Focus.MENU if len(self.tabs) > 1 else Focus.PAGE)
         self.tabs.remove(tab)
@@ -225,8 +225,8 @@ class Dock:
 
     def enter(self, tab: Tab, *, browse: bool = False) -> None:
         """Gives a tab the keyboard. With ``browse``, the keys of a shell's tab act on its scrollback."""
-        if self._workspace.shell_active:
-            self._workspace.cancel_shell()  # it would take the keyboard when it opens
+        if self._workspace.shells.is_busy:
+            self._workspace.shells.cancel()  # it would take the keyboard when it opens
         self.select(tab)
         if tab.terminal is not None:
             tab.terminal.browse(browse)

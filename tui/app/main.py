@@ -159,7 +159,7 @@ class MainScreen(SteadyScreen):
         if self.works_above_dialogs(key):
             workspace.press(key)
         elif workspace.typed_ahead.active and not (accepted and workspace.input_has_focus):
-            if key not in ("escape", "ctrl+c") or not workspace.cancel_shell():
+            if key not in ("escape", "ctrl+c") or not workspace.shells.cancel():
                 workspace.typed_ahead.key(event)
         elif not accepted and key not in ("escape", "ctrl+c"):
             reason = "pause before pressing a key of the dock" if workspace.in_dock_menu else ""

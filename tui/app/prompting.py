@@ -210,7 +210,7 @@ class PromptScheduler:
         cluster, or started typing, this is false.
         """
         workspace, origin = self.workspace, KEY_ORIGIN.get()
-        if not workspace.on_screen or workspace.input_has_focus or workspace.shell_active:
+        if not workspace.on_screen or workspace.input_has_focus or workspace.shells.is_busy:
             return False
         if origin is None:
             return True
@@ -262,7 +262,7 @@ class PromptScheduler:
         """
         self._requested_nodes.clear()
         self.workspace.dialog.close()
-        self.workspace.cancel_shell()
+        self.workspace.shells.cancel()
 
     def _question_for(self, node_id: str) -> Question | None:
         status = self.ctx.access_status.get(node_id)

@@ -30,7 +30,7 @@ def confirm_leaving(
     dropped: list[str] = []
     running: list[str] = []
     for one in ending:
-        for shell in one.shells:
+        for shell in one.shells.open:
             if shell.end is None or shell.one_off is not None:
                 fate = "will be closed" if shell.one_off is None else "will be closed, and the copy removed"
                 running.append(one.labelled(f"The shell {shell.target.where} {fate}."))

@@ -129,7 +129,7 @@ class NodeReach:
         workspace, served = self._workspace, self._nodes.swarm_link.served
         forwards = sum(one.node_id in served for one in workspace.forwards.open.values())
         copies = sum(one.node_id in served for one in workspace.running_copies)
-        shells = sum(one.end is None and one.target.node_id in served for one in workspace.shells)
+        shells = sum(one.end is None and one.target.node_id in served for one in workspace.shells.open)
         used = [plural(shells, "shell")] if shells else []
         used += [plural(forwards, "port forward")] if forwards else []
         used += [plural(copies, "file copy", "file copies")] if copies else []

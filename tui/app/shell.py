@@ -50,8 +50,7 @@ def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
     on_node = target.key.kind is Kind.NODE
     what = f"{command} {target.where}"
     if end is None:
-        # The engine does not stop a command whose terminal goes away. It was sent ctrl-c and ctrl-d, which not every
-        # program exits on. sshd sends a hangup.
+        # The engine does not stop a command whose terminal goes away, and ``HijackedExec.close`` can only try to.
         return f"detached from {what}" + ("" if on_node else "; its command may still be running")
     return f"the connection to {what} was lost: {end.problem}" if end.problem else f"{what} {end}"
 
@@ -107,7 +106,7 @@ async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecReque
     try:
         await _open(workspace, target, docked=docked, one_off=task)
     except BaseException:
-        if not any(shell.one_off is task for shell in workspace.shells):
+        if not any(shell.one_off is task for shell in workspace.shells.open):
             await task.clean_up()
         raise
 
@@ -169,12 +168,15 @@ async def _open(
     command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
     shell = into or Shell(target, one_off)
     if into is None:
-        workspace.shells.append(shell)
+        workspace.shells.open.append(shell)
     shell.start(session, target, command)
     if docked and shell.emulator is not None:
         workspace.hint("")
-        shell.send(workspace.typed_ahead.end().partition(workspace.keymap.prefix.encode())[0])
+        typed, prefix, _ = workspace.typed_ahead.end().partition(workspace.keymap.prefix.encode())
+        shell.send(typed)
         workspace.dock.enter(workspace.dock.add_shell(shell, shell.emulator))
+        if prefix:
+            workspace.hint(f"{workspace.keymap.prefix_label} and the keys after it were dropped; the shell was opening")
         return
     if docked:
         workspace.show_toast(shell.no_emulator, "warn")
@@ -227,7 +229,7 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
         await _run_in_terminal(workspace, shell, greeting)
     except BaseException:
         if tab is None:
-            workspace.close_shell(shell)
+            workspace.shells.close(shell)
         raise
     if shell.emulator is not None and (shell.end is None or shell.end.unexpected or tab is not None):
         workspace.dock.select(workspace.dock.add_shell(shell, shell.emulator))
@@ -240,7 +242,7 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
     text, end = outcome(shell.target, shell.command, shell.end), shell.end or ShellEnd()
     # A command that failed gets no check mark.
     report = workspace.hint if end.code else partial(workspace.show_message, bad=bool(end.problem))
-    workspace.close_shell(shell, partial(report, text))
+    workspace.shells.close(shell, partial(report, text))
 
 
 def _is_interactive_shell(command: tuple[str, ...]) -> bool:

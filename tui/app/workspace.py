@@ -8,7 +8,7 @@ import logging
 import os
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from textual.app import SuspendNotSupported
@@ -25,6 +25,7 @@ from tui.app.command.pane import CommandPane
 from tui.app.filtering import FilterInput
 from tui.app.pages import PageHost
 from tui.app.prompting import PromptScheduler
+from tui.app.shells import Shells
 from tui.bridge import Bridge, Frame
 from tui.frame import states
 from tui.frame.input_guard import KEY_ORIGIN
@@ -97,14 +98,9 @@ class Workspace:
         self.bridge = Bridge(
             self.cluster, self._frame, self._tick, get_context=self.render_context, interval=app.appearance.interval
         )
-        self._started = self._closed = False
+        self._started = self.is_closed = False
         self._tasks: set[asyncio.Task[None]] = set()
-        self._shell_task: asyncio.Task[None] | None = None
-        self.shells: list[Shell] = []
-        """The shells in the dock, and the one that has the real terminal."""
-        self._closing_shells: set[Shell] = set()
-        self.opening_shells: set[asyncio.Task[None]] = set()
-        """``_shell_task``, and its cancelled predecessors that are still removing a copy of a service."""
+        self.shells: Shells = Shells(self)
         self._dock: Dock | None = None
         self._watch_timer: Timer | None = None
         self._start_timer: Timer | None = None
@@ -177,7 +173,7 @@ class Workspace:
 
     async def start(self) -> None:
         """Connects to the cluster and follows its changes. Does nothing the second time."""
-        if self._started or self._closed:
+        if self._started or self.is_closed:
             return
         self._started, self.first_snapshot = True, None
         if self.session.question_queue is not None:
@@ -213,7 +209,7 @@ class Workspace:
 
     def hide(self) -> None:
         """Hides the pages and any open dialog, after another cluster has taken the screen."""
-        if self.cancel_shell():
+        if self.shells.cancel():
             self.show_toast("The shell was cancelled by switching to another cluster.", "warn")
         self.bridge.pause()
         self.pages.hide()
@@ -250,19 +246,16 @@ class Workspace:
 
     async def disconnect(self) -> None:
         """Ends the shells, cancels running file copies and closes the connection to the cluster."""
-        self._closed = True
+        self.is_closed = True
         self.bridge.stop()
-        await self.stop_opening_shells()
-        closing = [shell.close() for shell in (*self.shells, *self._closing_shells)]
-        for error in filter(None, await asyncio.gather(*closing, return_exceptions=True)):
-            _log.warning("cannot close a shell: %s", error)
+        await self.shells.aclose()
         if self._copies:
             await self._copies.close()
         await self.cluster.aclose()
 
     async def aclose(self) -> None:
         """Ends everything that runs for this cluster and removes its widgets, while the app goes on."""
-        self._closed = True
+        self.is_closed = True
         self.dialog.leave()
         self.prompt_pane.leave()
         self.prompts.discard_deferred()
@@ -354,7 +347,7 @@ class Workspace:
         """Starts fetching the data that the current page needs, after a short debounce delay."""
         if self._watch_timer is not None:
             self._watch_timer.stop()
-        if not self._closed:
+        if not self.is_closed:
             self._watch_timer = self.screen.set_timer(WATCH_DELAY, self._watch_now)
 
     def _watch_now(self) -> None:
@@ -362,12 +355,9 @@ class Workspace:
         interest = self.pages.page.interest if self.on_screen else Interest(ALWAYS)
         if self._dock and self.on_screen:
             interest = self._dock.with_needs(interest)
-        if self.searched or self.located:
-            interest = replace(
-                interest, kinds=interest.kinds | self.searched, services=interest.services | self.located
-            )
-        if self._forwards is not None and self._forwards.open:  # a forward follows its container's replacement
-            interest = replace(interest, kinds=interest.kinds | {Kind.CONTAINER})
+        # A forward follows its container's replacement.
+        kinds = self.searched | ({Kind.CONTAINER} if self.forward_count else set())
+        interest = interest.merged(Interest(kinds, self.located))
         if self._alarms:
             interest = self._alarms.with_needs(interest)
         self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)
@@ -449,7 +439,7 @@ class Workspace:
             self.pages.go(location, replace=replace)
 
     def back(self) -> None:
-        if not self.cancel_shell():
+        if not self.shells.cancel():
             (self.dock if self._docked_page and self._user_navigates else self.pages).back()
 
     def history(self, step: int) -> None:
@@ -633,87 +623,16 @@ class Workspace:
     # Shells and other programs
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
-        from tui.app.shell import run_shell
-
-        self._start_shell(partial(run_shell, self, key, request, one_off=one_off, docked=self.settings.dock))
-
-    def reopen_shell(self, shell: Shell) -> None:
-        from tui.app.shell import reopen
-
-        self._start_shell(partial(reopen, self, shell))
-
-    def hand_terminal_to(self, shell: Shell) -> None:
-        from tui.app.shell import return_to_terminal
-
-        self._start_shell(partial(return_to_terminal, self, shell))
-
-    def _start_shell(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        if self.shell_active:
-            self.hint("a shell is being opened; esc cancels")
-            return
-        self.typed_ahead.start()
-        self._shell_task = self.start_task(work(), "shell")
-        self.opening_shells.add(self._shell_task)
-        self._shell_task.add_done_callback(self._shell_opened)
-
-    def _shell_opened(self, task: asyncio.Task[None]) -> None:
-        self.opening_shells.discard(task)
-        if task is self._shell_task:
-            self._drop_typed_ahead()
-            if self._dock and not task.cancelled() and task.exception() is not None:
-                self._dock.shell_failed()
-
-    def _drop_typed_ahead(self) -> None:
-        if self.typed_ahead.end() and not self._closed:
-            self.hint("keys typed for the shell were dropped")
-            self.input_guard.interrupt()
-
-    async def stop_opening_shells(self) -> None:
-        """Cancels the shell that is opening, and waits until nothing is left of it."""
-        if self._shell_task is not None:
-            self._shell_task.cancel()
-        await asyncio.gather(*self.opening_shells, return_exceptions=True)
-
-    def close_shell(self, shell: Shell, report: Callable[[], None] = lambda: None) -> asyncio.Task[None]:
-        """Removes a shell's tab and ends the shell in the background, since that takes a moment; then reports."""
-
-        async def close() -> None:
-            try:
-                await shell.close()
-            finally:
-                self._closing_shells.discard(shell)
-            report()
-
-        self.shells = [one for one in self.shells if one is not shell]
-        self._closing_shells.add(shell)
-        if self._dock and (tab := self._dock.tab_of(shell)) is not None:
-            self._dock.remove(tab)
-        return self.start_task(close(), "close the shell")
+        self.shells.run(key, request, one_off=one_off)
 
     @property
     def all_shells(self) -> Sequence[Shell]:
-        return [shell for workspace in self.app.clusters.all for shell in workspace.shells]
+        return [shell for workspace in self.app.clusters.all for shell in workspace.shells.open]
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         from tui.screens.picker import ReplicaPicker
 
         self.dialog.open(ReplicaPicker(self, key, choice, request))
-
-    @property
-    def shell_active(self) -> bool:
-        """Whether a shell is starting or running; ``False`` inside its own task, which may still show prompts."""
-        task = self._shell_task
-        return task is not None and not task.done() and task is not asyncio.current_task()
-
-    def cancel_shell(self) -> bool:
-        """Cancels a shell that is still waiting for its connection. Returns ``False`` if there is none."""
-        if self._shell_task is None or self._shell_task.done():
-            return False
-        self._shell_task.cancel()
-        self._shell_task = None
-        self.hint("cancelled")
-        self._drop_typed_ahead()
-        return True
 
     @contextlib.contextmanager
     def suspended(self) -> Iterator[None]:

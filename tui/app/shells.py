@@ -1,0 +1,117 @@
+"""The life cycle of a cluster's shells: the one that is opening, those that are open, and those that are closing."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Coroutine
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from backends.api import ExecRequest
+from backends.model import Key
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
+    from tui.emulation.shell import Shell
+
+_log = logging.getLogger(__name__)
+
+
+class Shells:
+    """Opens one shell at a time, with the steps in ``tui.app.shell``, which is imported on first use."""
+
+    def __init__(self, workspace: Workspace) -> None:
+        self._workspace = workspace
+        self.open: list[Shell] = []
+        """The shells in the dock, and the one that has the real terminal."""
+        self._task: asyncio.Task[None] | None = None
+        self._opening: set[asyncio.Task[None]] = set()
+        """``_task``, and its cancelled predecessors that are still removing a copy of a service."""
+        self._closing: set[Shell] = set()
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a shell is opening or has the real terminal; ``False`` in its own task, which may show prompts."""
+        task = self._task
+        return task is not None and not task.done() and task is not asyncio.current_task()
+
+    def run(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
+        from tui.app.shell import run_shell
+
+        docked = self._workspace.settings.dock
+        self._start(partial(run_shell, self._workspace, key, request, one_off=one_off, docked=docked))
+
+    def reopen(self, shell: Shell) -> None:
+        from tui.app.shell import reopen
+
+        self._start(partial(reopen, self._workspace, shell))
+
+    def hand_terminal_to(self, shell: Shell) -> None:
+        from tui.app.shell import return_to_terminal
+
+        self._start(partial(return_to_terminal, self._workspace, shell))
+
+    def _start(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        if self.is_busy:
+            self._workspace.hint("a shell is being opened; esc cancels")
+            return
+        self._workspace.typed_ahead.start()
+        self._task = self._workspace.start_task(work(), "shell")
+        self._opening.add(self._task)
+        self._task.add_done_callback(self._opened)
+
+    def _opened(self, task: asyncio.Task[None]) -> None:
+        self._opening.discard(task)
+        if task is self._task:
+            self._drop_typed_ahead()
+            if self._workspace.has_dock and not task.cancelled() and task.exception() is not None:
+                self._workspace.dock.shell_failed()
+
+    def _drop_typed_ahead(self) -> None:
+        if self._workspace.typed_ahead.end() and not self._workspace.is_closed:
+            self._workspace.hint("keys typed for the shell were dropped")
+            self._workspace.input_guard.interrupt()
+
+    def cancel(self) -> bool:
+        """Cancels a shell that is still waiting for its connection. Returns ``False`` if there is none."""
+        if self._task is None or self._task.done():
+            return False
+        self._task.cancel()
+        self._task = None
+        self._workspace.hint("cancelled")
+        self._drop_typed_ahead()
+        return True
+
+    def close(self, shell: Shell, report: Callable[[], None] = lambda: None) -> asyncio.Task[None]:
+        """Removes a shell's tab and ends the shell in the background, since that takes a moment; then reports."""
+
+        async def close() -> None:
+            try:
+                await shell.close()
+            finally:
+                self._closing.discard(shell)
+            report()
+
+        workspace = self._workspace
+        self.open = [one for one in self.open if one is not shell]
+        self._closing.add(shell)
+        if workspace.has_dock and (tab := workspace.dock.tab_of(shell)) is not None:
+            workspace.dock.remove(tab)
+        return workspace.start_task(close(), "close the shell")
+
+    def close_all(self) -> list[Awaitable[None]]:
+        """Starts to close the shells while the app can still show an error. Returns the work to wait for."""
+        return [*([self._stop_opening()] if self._opening else []), *map(self.close, self.open)]
+
+    async def aclose(self) -> None:
+        """Ends what is left when the cluster is disconnected, also after a signal. Errors go to the log."""
+        await self._stop_opening()
+        closing = [shell.close() for shell in (*self.open, *self._closing)]
+        for error in filter(None, await asyncio.gather(*closing, return_exceptions=True)):
+            _log.warning("cannot close a shell: %s", error)
+
+    async def _stop_opening(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+        await asyncio.gather(*self._opening, return_exceptions=True)
