@@ -1,4 +1,4 @@
-"""Runs commands in a container's network namespace, using the node's binaries or those of an image."""
+"""Runs commands in the network namespace of a container or node, using the node's binaries or those of an image."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 #: Script that root runs on the node in a private mount namespace. Copies of the container's resolv.conf and hosts make
 #: names resolve as they do in the container; all other files are the node's. The container controls these two, so only
 #: regular files are copied, within size and time limits, and no symlinks, which would resolve against the node's root.
-_LINE = (
+_COPY_NAME_FILES = (
     "etc=/proc/$0/root/etc; mount -t tmpfs none /tmp && ( cd /; for file in resolv.conf hosts; do from=$etc/$file; "
     'if [ -L "$etc" ] || [ -L "$from" ] || [ ! -f "$from" ]; then '
     'echo "dnet-tui: /etc/$file in the container is not a regular file; using the one on the node"; continue; fi; '
@@ -27,8 +27,8 @@ _LINE = (
     'mount -o bind "/tmp/$file" "/etc/$file"; '
     '[ "$(stat -c %s "$from")" -le 1048576 ] || echo "dnet-tui: only the first 1024 KiB of /etc/$file are used"; '
     "done; umount /tmp ) >&2 2>/dev/null; "
-    'PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin; [ $# -gt 0 ] || set -- "${SHELL:-sh}"; exec "$@"'
 )
+_EXEC = 'PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin; [ $# -gt 0 ] || set -- "${SHELL:-sh}"; exec "$@"'
 
 
 async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
@@ -53,10 +53,9 @@ async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession
             first = await program.request(responses.InitProcess, "process", at=container)
             sudo = "sudo -n " if access.method is PrivilegeMethod.SUDO else ""
             # Without a terminal, a local command's stderr would be lost.
-            script = shlex.join(
-                ["sh", "-c", ("" if request.tty else "exec 2>&1; ") + _LINE, str(first.pid), *request.command]
-            )
-            line = f"exec {sudo}nsenter -t {first.pid} -n unshare -m {script}"
+            script = ("" if request.tty else "exec 2>&1; ") + (_COPY_NAME_FILES if container else "") + _EXEC
+            enter = f"nsenter -t {first.pid} -n unshare -m " if container else ""
+            line = f"exec {sudo}{enter}{shlex.join(['sh', '-c', script, str(first.pid), *request.command])}"
             session = await cluster.nodes.shell(node_id, replace(request, command=(line,)))
             if not request.stdin:
                 await session.write_eof()

@@ -16,6 +16,7 @@ from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
+from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
@@ -100,3 +101,28 @@ def test_helper_exits_when_dnet_tui_is_killed(lab: Lab) -> None:
         running.communicate()
     # THEN the containers have gone
     wait_for(lambda: not worker.docker("ps", "-aq", "--filter", "label=dnet-tui.helper"), "no helper", TIMEOUT)
+
+
+def test_debug_shell_on_a_node_is_not_the_login_shell(lab: Lab, tmp_path: Path) -> None:
+    line = [sys.executable, "-m", "tui.cli", "--view", "nodes"]
+    env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
+    with Tmux(lab.manager.enter(line, cwd=ROOT, environment=env)) as app:
+        app.wait("● ssh")
+        # WHEN it is opened on the manager, and on the worker, whose login is not root
+        for name, note in (("manager1", "as root on"), ("worker1", "tools from")):
+            app.keys("X")
+            if name == "worker1":
+                app.wait("helper container")
+                app.answer("y")
+            app.wait(f"network of {name}  {note} {name}")
+            app.type(f"id -u; ip -br a; echo $((6*7)) on {name}")
+            app.keys("Enter")
+            # THEN it runs as root in the node's network
+            shown = app.wait(f"42 on {name}").rpartition(f"network of {name}")[2]
+            assert "\n0\n" in shown
+            assert f" {lab.nodes[name].address}/" in shown
+            app.keys("C-d")
+            app.wait("exited with code 0")
+            app.answer("j")
+            app.wait("▌ worker1")
+    wait_for(lambda: not lab.nodes["worker1"].docker("ps", "-aq", "-f", "label=dnet-tui.helper"), "no helper", TIMEOUT)

@@ -213,7 +213,7 @@ async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
 
 async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSession:
     cluster = workspace.cluster
-    if key.kind is not Kind.NODE:
+    if key.kind is not Kind.NODE or request.tools is not None:
         return await cluster.exec(key, request)
     if cluster.nodes is None:
         raise Unreachable("Other nodes cannot be reached from here.")
