@@ -147,7 +147,8 @@ class DemoNodes:
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
         script = ("-c", " ".join(request.command)) if request.command else ()
-        return await self._cluster.exec_on_host(node_id, replace(request, command=("bash", *script), user="ops"))
+        login = request if node_id in self.served else replace(request, user="ops", workdir="/home/ops")
+        return await self._cluster.exec_on_host(node_id, replace(login, command=("bash", *script)))
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
         session, output = await self.shell(node_id, ExecRequest((command,), tty=False)), b""
@@ -221,7 +222,7 @@ class DemoCluster(EngineCluster):
         if request.tools is not None:
             request = replace(request, command=request.command or ("bash",), env=(*request.env, NODE_TOOLS), tools=None)
         if key.kind is Kind.NODE:
-            return await self.exec_on_host(key.id, replace(request, workdir="/root"))
+            return await self.exec_on_host(key.id, request)
         return await super().exec(key, request)
 
     async def exec_on_host(self, node_id: str, request: ExecRequest) -> ExecSession:

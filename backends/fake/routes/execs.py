@@ -123,7 +123,7 @@ def _target(api: Api, ref: str) -> Obj:
     """Returns the running container ``ref``, or the host in the form of one. Raises ``HttpError`` 404 or 409."""
     if ref == THE_HOST:
         profile = profile_of(HOST_IMAGE)
-        config = {"Image": HOST_IMAGE, "Hostname": api.host.name, "Env": [PATH], "WorkingDir": profile.workdir}
+        config = {"Image": HOST_IMAGE, "Hostname": api.host.name, "Env": [PATH], "WorkingDir": "/root"}
         path, networks = profile.command[0], {"Networks": dict[str, Obj]()}
         return {"Id": ref, "Config": config, "Path": path, "Args": [], "Mounts": [], "NetworkSettings": networks}
     container = api.world.find_container(api.host, ref)

@@ -10,7 +10,7 @@ from backends.fake.shell.files import Files
 from backends.fake.shell.terminal import Console
 
 _DATA = "/var/lib/mysql"
-_SUPPORTED = "Simulated: SHOW DATABASES, USE, SHOW TABLES, SELECT * FROM t, INSERT INTO t VALUES\n"
+_SUPPORTED = "Simulated: SHOW DATABASES, USE, SHOW TABLES, SELECT * FROM, INSERT INTO\n"
 _WORD = re.compile(r"'([^']*)'|([\w*.]+)")
 
 
@@ -54,7 +54,7 @@ def _execute(files: Files, database: str, statement: str) -> tuple[str, str]:
                 return database, "ERROR 1136 (21S01): Column count doesn't match value count at row 1\n"
             files.write(path, text + "\t".join(values) + "\n")
             return database, "Query OK, 1 row affected\n"
-    return database, f"ERROR 1064 (42000): not supported. {_SUPPORTED}"
+    return database, f"ERROR 1064 (42000): not supported\n{_SUPPORTED}"
 
 
 def _table(lines: Sequence[str]) -> str:

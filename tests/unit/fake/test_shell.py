@@ -33,8 +33,8 @@ def shell(
     terminal: ScriptedTerminal, name: str = "sh", *, tty: bool = False, name_prefix: str = "webapp1"
 ) -> FakeShell:
     scene = open_scene("quiet", clock=FixedClock())
-    host = scene.world.hosts["manager-1"]
-    container = next(c for c in host.containers.values() if c["Name"].startswith(f"/{name_prefix}"))
+    containers = (one for host in scene.world.hosts.values() for one in host.containers.values())
+    container = next(c for c in containers if c["Name"].startswith(f"/{name_prefix}"))
     files = Files(container, profile_of(container["Config"]["Image"]), {})
     names = {"mysql": "10.0.9.3"}
     session = ShellState(
@@ -118,3 +118,42 @@ async def test_sleep_is_interrupted() -> None:
     sh = shell(terminal, tty=True)
     await sh.script("sleep 3600")
     assert sh.code == 130
+
+
+@pytest.mark.parametrize(
+    ("keys", "saved"),
+    [
+        ("é\x7fx\x0f\r\x18", "xab\ncd\n"),
+        ("\x1b[B\x05!\x1b[A\x01\x1b[3~\x18y", "b\ncd!\n"),
+        ("x\x18n", "ab\ncd\n"),
+        ("x\x18\x03y\x18y", "xyab\ncd\n"),
+        ("x", "ab\ncd\n"),
+    ],
+)
+async def test_nano_saves_only_when_asked(keys: str, saved: str) -> None:
+    sh = shell(ScriptedTerminal(keys.encode()), tty=True)
+    sh.session.files.write("/f", "ab\ncd\n")
+    assert await sh.script("nano /f") == 0
+    assert sh.session.files.read("/f") == saved
+
+
+@pytest.mark.parametrize(
+    ("statements", "out"),
+    [
+        ("show databases;", "| courses  |"),
+        ("show tables;", "No database selected"),
+        ("use nosuch;", "Unknown database 'nosuch'"),
+        ("USE courses; SHOW\nTABLES;", "| course_details    |"),
+        ("use courses; select * from t;", "Table 'courses.t' doesn't exist"),
+        ("use courses; insert into course_details values (1);", "Column count doesn't match"),
+        ("drop database courses;", "not supported"),
+    ],
+)
+async def test_mysql(statements: str, out: str) -> None:
+    terminal = ScriptedTerminal(f"{statements}\nexit\n".encode())
+    assert await shell(terminal, name_prefix="mysql").script("mysql") == 0
+    assert out in terminal.out.decode()
+
+
+async def test_a_container_has_no_docker_command_and_only_its_own_programs() -> None:
+    assert await run("docker ps; mysql") == (127, "sh: docker: not found\nsh: mysql: not found\n")
