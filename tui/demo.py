@@ -228,12 +228,16 @@ class DemoCluster(EngineCluster):
     async def exec_on_host(self, node_id: str, request: ExecRequest) -> ExecSession:
         from backends.fake.routes.execs import THE_HOST
 
+        self._raise_if_down(node_id)
         return await (await self.engine_at(node_id)).exec(THE_HOST, request)
 
-    async def _start_program(self, node_id: str, command: str) -> ExecSession:
+    def _raise_if_down(self, node_id: str) -> None:
         node = self.snapshot.nodes.get(node_id)
         if node is not None and node.state == "down":
             raise Unreachable(f"{node.name} is down.")
+
+    async def _start_program(self, node_id: str, command: str) -> ExecSession:
+        self._raise_if_down(node_id)
         if self._refuses(node_id):
             raise Unreachable("There is no SSH key for it (simulated).")
         return self._demo.program(node_id, command)

@@ -25,7 +25,7 @@ class Profile:
     """Memory use in MiB."""
     os: str = "Debian GNU/Linux 12 (bookworm)"
     programs: tuple[str, ...] = ("nano",)
-    """The interactive programs that its shell can start."""
+    """The interactive programs that its shell can start, from ``_PROGRAMS`` in ``shell/shell.py``."""
 
 
 #: Stands for a node's own operating system.
@@ -95,7 +95,9 @@ PROFILES: dict[str, Profile] = {
     "shop/web": Profile(
         ("ash", "sh"), "root", "/", ("nginx",), (("nginx", "nginx: worker process"),), "nginx", os=_ALPINE
     ),
-    "shop/worker": Profile(("sh",), "root", "/app", ("/app/worker",), (), "worker", cpu=3.0, memory=77),
+    "shop/worker": Profile(
+        ("sh",), "root", "/app", ("/app/worker",), (), "worker", {"/app/worker": "\x7fELF"}, cpu=3.0, memory=77
+    ),
     "postgres": Profile(
         ("bash", "sh"),
         "postgres",

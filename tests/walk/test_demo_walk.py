@@ -32,7 +32,10 @@ def enter(app: Tmux, line: str, expected: str) -> str:
 
 def command(app: Tmux, line: str, expected: str) -> None:
     app.keys(":")
-    enter(app, line, expected)
+    app.type(line)
+    app.until(lambda screen: bool(re.search(f": ?{line}", screen)), "the whole command")
+    app.keys("Enter")
+    app.wait(expected)
 
 
 def dock(app: Tmux, tab: str) -> None:
@@ -54,7 +57,7 @@ def test_programs_keep_their_state_across_a_scale_and_a_resize(app: Tmux) -> Non
     enter(app, "nano notes", "^X Exit")
     app.type("not saved yet")
     dock(app, "[1 ● webapp1.1 manager-1]")
-    command(app, "shell mysql", "mysql.1 on worker-1")
+    command(app, "shell mysql", "mysql.1 on worker-1  bash")
     enter(app, "mysql courses", "mysql>")
     app.type("INSERT INTO course_details VALUES ('dock',")
     dock(app, "[2 ● mysql.1 worker-1]")
@@ -79,7 +82,7 @@ def test_programs_keep_their_state_across_a_scale_and_a_resize(app: Tmux) -> Non
     app.type(", resized")
     app.until(lambda screen: screen.split("\n")[58].startswith("^O Write Out"), "nano in the whole pane")
     app.keys("C-x", "y")
-    app.gone("^X Exit")
+    app.wait("# nano notes")
     enter(app, "cat notes | grep resized", "not saved yet, resized")
 
 

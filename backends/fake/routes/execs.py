@@ -143,7 +143,7 @@ def _resolve(api: Api, container: Obj, name: str) -> str:
     """Returns the address of a name, as a program in ``container`` finds it; empty if there is none."""
     with contextlib.suppress(ValueError):
         return str(IPv4Address("127.0.0.1" if name == "localhost" else name))
-    host = api.world.hosts.get(name)
+    host = api.world.hosts.get(name) if container["Id"] == THE_HOST else None
     return next(iter(endpoint_index(api.world).resolve(container, name)), host.address if host else "")
 
 

@@ -61,7 +61,7 @@ class ShellState:
     def path(self, path: str) -> str:
         home = self.env.get("HOME", "/root")
         path = home + path[1:] if path == "~" or path.startswith("~/") else path
-        return posixpath.normpath(posixpath.join(self.cwd, path))
+        return posixpath.normpath("/" + posixpath.join(self.cwd, path).lstrip("/"))  # normpath keeps a leading "//"
 
     def has(self, program: str) -> bool:
         if program == "docker":
@@ -196,8 +196,8 @@ def _text(sh: ShellState, paths: list[str], stdin: str) -> str:
 def _head_or_tail(sh: ShellState, args: list[str], stdin: str) -> Result:
     count, rest = 10, list(args)
     if len(rest) > 1 and rest[0] == "-n":
-        count, rest = int(rest[1]) if rest[1].isdigit() else 10, rest[2:]
-    elif rest and rest[0][1:].isdigit() and rest[0].startswith("-"):
+        count, rest = int(rest[1]) if rest[1].isdecimal() else 10, rest[2:]
+    elif rest and rest[0][1:].isdecimal() and rest[0].startswith("-"):
         count, rest = int(rest[0][1:]), rest[1:]
     lines = _text(sh, rest, stdin).splitlines(keepends=True)
     return 0, "".join(lines[:count] if sh.running == "head" else lines[-count:])
@@ -258,7 +258,9 @@ def _rm(sh: ShellState, args: list[str], stdin: str) -> Result:
 
 @command("mv")
 def _mv(sh: ShellState, args: list[str], stdin: str) -> Result:
-    source, target = (sh.path(arg) for arg in options(args)[1][:2])
+    if len(paths := options(args)[1]) != 2:
+        return 1, "Usage: mv SOURCE DEST\n"
+    source, target = map(sh.path, paths)
     if not sh.files.exists(source):
         return 1, f"mv: can't rename '{source}': No such file or directory\n"
     sh.files.move(source, target)
@@ -330,7 +332,7 @@ def _ip(sh: ShellState, args: list[str], stdin: str) -> Result:
 def _docker(sh: ShellState, args: list[str], stdin: str) -> Result:
     flags, words = options(args)
     if words not in (["ps"], ["container", "ls"]):
-        return 1, "docker: only docker ps is simulated here; type other commands after : in dnet-tui\n"
+        return 1, "docker: only docker ps is simulated; use dnet-tui's : prompt for other commands\n"
     rows = [("CONTAINER ID", "STATUS", "NAMES")]
     rows += [
         (one["Id"][:12], status(one, sh.now()), one["Name"][1:])
@@ -347,7 +349,8 @@ def _nslookup(sh: ShellState, args: list[str], stdin: str) -> Result:
     address = sh.resolve(name)
     if sh.running == "getent":
         return (0, f"{address:15} {name}\n") if address else (2, "")
-    head = "Server:\t\t127.0.0.11\nAddress:\t127.0.0.11:53\n\n"
+    server = (sh.files.read("/etc/resolv.conf") or "").partition("nameserver ")[2].partition("\n")[0]
+    head = f"Server:\t\t{server}\nAddress:\t{server}:53\n\n"
     if not address:
         return 1, f"{head}** server can't find {name}: NXDOMAIN\n"
     return 0, f"{head}Non-authoritative answer:\nName:\t{name}\nAddress: {address}\n"

@@ -5,32 +5,44 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from backends.fake.shell.commands import ShellState, options
+from backends.fake.shell.commands import Result, ShellState, options
 from backends.fake.shell.files import Files
-from backends.fake.shell.terminal import Console
+from backends.fake.shell.terminal import INTERRUPT, Console
 
 _DATA = "/var/lib/mysql"
 _SUPPORTED = "Simulated: SHOW DATABASES, USE, SHOW TABLES, SELECT * FROM, INSERT INTO\n"
-_WORD = re.compile(r"'([^']*)'|([\w*.]+)")
+_WORD = re.compile(r"'([^']*)'|([-\w*.]+)")
+#: A semicolon outside quotes.
+_END = re.compile(r";(?=[^']*(?:'[^']*'[^']*)*$)")
 
 
-async def mysql(shell: ShellState, console: Console, args: list[str]) -> int:
+async def mysql(shell: ShellState, console: Console, args: list[str], stdin: str) -> Result:
     database = next((word for word in options(args)[1] if word in shell.files.names(_DATA)), "")
+    if script := args[args.index("-e") + 1] if "-e" in args[:-1] else stdin:
+        output = _run(shell.files, database, _END.split(script))[1]
+        return int("ERROR " in output), output
     unfinished, history = "", list[str]()
     console.show(_SUPPORTED)
     while (line := await console.line("    -> " if unfinished.strip() else "mysql> ", history)) is not None:
         if line.strip(" ;").lower() in ("exit", "quit", "\\q"):
             break
-        *statements, unfinished = f"{unfinished} {line}".split(";")
-        for statement in filter(str.strip, statements):
-            database, output = _execute(shell.files, database, statement)
-            console.show(output)
-    console.show("Bye\n")
-    return 0
+        end = ";" if line.lower().startswith("use ") and ";" not in line else ""
+        *statements, unfinished = _END.split("" if line == INTERRUPT else f"{unfinished} {line}{end}")
+        database, output = _run(shell.files, database, statements)
+        console.show(output)
+    return 0, "Bye\n"
+
+
+def _run(files: Files, database: str, statements: Sequence[str]) -> tuple[str, str]:
+    """Returns the database that is selected afterwards, and the output."""
+    outputs = []
+    for statement in filter(str.strip, statements):
+        database, output = _execute(files, database, statement)
+        outputs.append(output)
+    return database, "".join(outputs)
 
 
 def _execute(files: Files, database: str, statement: str) -> tuple[str, str]:
-    """Returns the database that is selected afterwards, and the output."""
     words = [quoted or word for quoted, word in _WORD.findall(statement)]
     match [word.lower() for word in words]:
         case ["show", "databases"]:

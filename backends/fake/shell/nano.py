@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from dataclasses import dataclass
 
-from backends.fake.shell.commands import ShellState, options
+from backends.fake.shell.commands import Result, ShellState, options
 from backends.fake.shell.terminal import Console
 
 #: Seconds between checks of the window size.
@@ -38,7 +38,7 @@ class _EditBuffer:
             self.text, self.offset = self.text[: self.offset - 1] + self.text[self.offset :], self.offset - 1
         elif key == "\x1b[3~":
             self.text = self.text[: self.offset] + self.text[self.offset + 1 :]
-        elif key.isprintable() or key in ("\r", "\n"):
+        elif key.isprintable() or key in ("\r", "\n", "\t"):
             self.text = self.text[: self.offset] + key.replace("\r", "\n") + self.text[self.offset :]
             self.offset += 1
 
@@ -71,18 +71,18 @@ async def _next_key(shell: ShellState, console: Console) -> str | None:
     return None
 
 
-async def nano(shell: ShellState, console: Console, args: list[str]) -> int:
+async def nano(shell: ShellState, console: Console, args: list[str], stdin: str) -> Result:
     name = next(iter(options(args)[1]), "untitled.txt")
     path = shell.path(name)
     if not shell.tty or shell.files.is_directory(path):
-        console.show(f"nano: {name} is a directory\n" if shell.tty else "Standard input is not a terminal\n")
-        return 1
+        return 1, f"nano: {name} is a directory\n" if shell.tty else "Standard input is not a terminal\n"
     saved = shell.files.read(path) or ""
     buffer, status = _EditBuffer(saved), _KEYS
     writing, leaving = f"File Name to Write: {name}", "Save modified buffer?  Y Yes  N No  ^C Cancel"
     console.show("\x1b[?1049h")
     while True:
-        console.show(buffer.render(f"  nano  {name}{' *' * (buffer.text != saved)}", status, shell.size()))
+        if not console.has_keys:
+            console.show(buffer.render(f"  nano  {name}{' *' * (buffer.text != saved)}", status, shell.size()))
         if (key := await _next_key(shell, console)) is None:
             continue
         if (status, key.lower()) in ((writing, "\r"), (leaving, "y")):
@@ -90,7 +90,7 @@ async def nano(shell: ShellState, console: Console, args: list[str]) -> int:
             shell.files.write(path, saved)
         if not key or (status == leaving and key.lower() in ("y", "n")) or (key == "\x18" and buffer.text == saved):
             console.show("\x1b[?1049l")
-            return 0
+            return 0, ""
         if status != _KEYS:
             status = _KEYS if key in ("\r", "\x03") else status
         else:

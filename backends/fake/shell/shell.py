@@ -10,7 +10,7 @@ import shlex
 from backends.fake.shell.commands import COMMANDS, ShellState
 from backends.fake.shell.mysql import mysql
 from backends.fake.shell.nano import nano
-from backends.fake.shell.terminal import Console, Terminal
+from backends.fake.shell.terminal import INTERRUPT, Console, Terminal
 
 #: The interactive programs. ``Profile.programs`` says which of them an image has.
 _PROGRAMS = {"mysql": mysql, "nano": nano}
@@ -55,7 +55,7 @@ class FakeShell:
                 await self.terminal.flush()
                 return self.code
             try:
-                await self.script(line)
+                await self.script(line.removeprefix(INTERRUPT))
             except Exit as end:
                 await self.terminal.flush()
                 return end.code
@@ -131,18 +131,18 @@ class FakeShell:
         name, args = posixpath.basename(words[0]), words[1:]
         self.session.running = name
         if name in ("exit", "logout"):
-            raise Exit(int(args[0]) if args and args[0].isdigit() else self.code)
+            raise Exit(int(args[0]) if args and args[0].isdecimal() else self.code)
         if name == "exec" and args:
             raise Exit((await self._command(args, stdin))[0])
         if name == "sleep":
-            await self._sleep(float(args[0]) if args and args[0].replace(".", "", 1).isdigit() else 0.0)
+            await self._sleep(float(args[0]) if args and args[0].replace(".", "", 1).isdecimal() else 0.0)
             return self.code, ""
         if name in self.session.profile.shells:
             if len(args) > 1 and args[0].startswith("-") and args[0].endswith("c"):
                 return await self.script(args[1]), ""
             return 0, ""
         if name in self.session.profile.programs:
-            return await _PROGRAMS[name](self.session, self._console, args), ""
+            return await _PROGRAMS[name](self.session, self._console, args, stdin)
         if self.session.has(name):
             return COMMANDS[name](self.session, args, stdin)
         return 127, self.session.format_error(
@@ -156,12 +156,12 @@ class FakeShell:
         while (left := end - asyncio.get_running_loop().time()) > 0:
             try:
                 async with asyncio.timeout(left):
-                    data = await self.terminal.read()
+                    key = await self._console.key()
             except TimeoutError:
                 return
-            if not data:
+            if not key:
                 raise Exit(129)
-            if b"\x03" in data:
+            if key == INTERRUPT:
                 self.show("^C\n")
                 self.code = 130
                 return

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Protocol
 
+INTERRUPT = "\x03"
 #: An escape sequence, or one UTF-8 character.
 _KEY = re.compile(rb"\x1b[\[O][0-9;]*[@-~]|[\xc0-\xff][\x80-\xbf]*|.", re.DOTALL)
 
@@ -34,9 +35,13 @@ class Console:
         data = text.encode("utf-8", "surrogateescape")
         self._terminal.write(data.replace(b"\n", b"\r\n") if self._tty else data)
 
+    @property
+    def has_keys(self) -> bool:
+        return self._position < len(self._pending)
+
     async def key(self) -> str:
         """Returns the next character or escape sequence, or ``""`` at EOF."""
-        if self._position == len(self._pending):
+        if not self.has_keys:
             self._pending, self._position = await self._terminal.read(), 0
         if (match := _KEY.match(self._pending, self._position)) is None:
             return ""
@@ -46,7 +51,7 @@ class Console:
     async def line(self, prompt: str, history: list[str]) -> str | None:
         """Returns the next line without its terminator, or ``None`` at EOF. Adds the line to ``history``.
 
-        On a terminal, backspace, ^U, ^W, ^L, ^C, ^D and the up and down arrows work.
+        On a terminal, backspace, ^U, ^W, ^L, ^D and the up and down arrows work, and ^C returns ``INTERRUPT``.
         """
         self._echo(prompt)
         text, position = "", len(history)
@@ -56,9 +61,9 @@ class Console:
             if not self._tty or key == "\t" or (key >= " " and key != "\x7f"):
                 text += key
                 self._echo(key)
-            elif key == "\x03":
-                self._echo(f"^C\n{prompt}")
-                text = ""
+            elif key == INTERRUPT:
+                self._echo("^C\n")
+                return INTERRUPT
             elif key == "\x0c":
                 self._echo(f"\x1b[H\x1b[2J{prompt}{text}")
             elif key in ("\x7f", "\x08"):

@@ -65,6 +65,8 @@ async def run(script: str) -> tuple[int, str]:
         ("false || echo no", "no\n"),
         ("false && echo no; echo yes", "yes\n"),
         ("X=5; echo $X ${X} '$X'", "5 5 $X\n"),
+        ("echo a > //f; cat /f", "a\n"),
+        ("mv a; sleep ²; echo $?", "Usage: mv SOURCE DEST\n0\n"),
         ("nosuch; echo $?", "sh: nosuch: not found\n127\n"),
         ("echo hello > /tmp/f; echo more >> /tmp/f; cat /tmp/f", "hello\nmore\n"),
         ("cat /etc/resolv.conf | grep -i NAMESERVER | wc -l", "1\n"),
@@ -147,11 +149,16 @@ async def test_nano_saves_only_when_asked(keys: str, saved: str) -> None:
         ("use courses; select * from t;", "Table 'courses.t' doesn't exist"),
         ("use courses; insert into course_details values (1);", "Column count doesn't match"),
         ("drop database courses;", "not supported"),
+        (
+            "use courses\ninsert into course_details values ('a;b', -1); select * from course_details;",
+            "| a;b         | -1 ",
+        ),
+        ("select\n\x03show databases;", "| courses  |"),
     ],
 )
 async def test_mysql(statements: str, out: str) -> None:
     terminal = ScriptedTerminal(f"{statements}\nexit\n".encode())
-    assert await shell(terminal, name_prefix="mysql").script("mysql") == 0
+    assert await shell(terminal, tty=True, name_prefix="mysql.").script("mysql") == 0
     assert out in terminal.out.decode()
 
 
