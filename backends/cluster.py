@@ -138,12 +138,13 @@ class EngineCluster:
             self._watchers = Watchers(self, self._store, start, self._name_of)
         return self._watchers
 
-    async def _start_program(self, node_id: str, command: str) -> ExecSession:
-        """Starts one of dnet-tui's own programs, such as the metrics collector, on a node.
-
-        This needs shell access to the node, which only subclasses have. The default raises ``Unreachable``.
-        """
+    async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
+        """See ``Nodes.shell``. Only subclasses have such access; the default raises ``Unreachable``."""
         raise Unreachable("There is no shell access to this node, only its Docker API.")
+
+    async def _start_program(self, node_id: str, command: str) -> ExecSession:
+        """Starts one of dnet-tui's own programs, such as the metrics collector, on a node."""
+        return await self.shell(node_id, ExecRequest(command=(command,), tty=False))
 
     def _may_use_sudo(self, node_id: str) -> bool:
         """Returns whether dnet-tui may use ``sudo -n`` on a node: never, unless a subclass overrides this.
@@ -302,7 +303,7 @@ class EngineCluster:
         if request.tools is not None:
             from backends import debug_tools as tools
 
-            return await tools.start(self, key, request)
+            return await tools.start(self, key, request, self.shell)
         engine, id = self._container(key)
         try:
             return await engine.exec(id, request)

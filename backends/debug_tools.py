@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -40,23 +41,26 @@ async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
     return True
 
 
-async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession:
+async def start(
+    cluster: Cluster, key: Key, request: ExecRequest, shell: Callable[[str, ExecRequest], Awaitable[ExecSession]]
+) -> ExecSession:
     """Runs a command in the network namespace of a container, task or node.
 
+    ``shell`` runs a command on a node, like ``Nodes.shell``, and reaches the local one even if SSH is off.
     Raises ``NeedsHelper`` if this takes a privileged container that the user has not allowed yet.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:
         program = await cluster.inside.probe(node_id)
         (access,) = await cluster.inside.check_access((node_id,))
-        if cluster.nodes is not None and access.method is not PrivilegeMethod.HELPER:
+        if access.method is not PrivilegeMethod.HELPER:
             first = await program.request(responses.InitProcess, "process", at=container)
             sudo = "sudo -n " if access.method is PrivilegeMethod.SUDO else ""
             # Without a terminal, a local command's stderr would be lost.
             script = ("" if request.tty else "exec 2>&1; ") + (_COPY_NAME_FILES if container else "") + _EXEC
             enter = f"nsenter -t {first.pid} -n unshare -m " if container else ""
             line = f"exec {sudo}{enter}{shlex.join(['sh', '-c', script, str(first.pid), *request.command])}"
-            session = await cluster.nodes.shell(node_id, replace(request, command=(line,)))
+            session = await shell(node_id, replace(request, command=(line,)))
             if not request.stdin:
                 await session.write_eof()
             return session

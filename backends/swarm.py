@@ -184,7 +184,7 @@ class SwarmCluster(EngineCluster):
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
         if not self._connect_nodes and node_id != self.snapshot.node_id:
             raise Unreachable("SSH is off.")
-        return await self.shell(node_id, ExecRequest(command=(command,), tty=False))
+        return await super()._start_program(node_id, command)
 
     def _may_use_sudo(self, node_id: str) -> bool:
         link = self.link(node_id)

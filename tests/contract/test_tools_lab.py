@@ -72,6 +72,14 @@ def test_host_tools_run_in_a_distroless_container_network(lab: Lab) -> None:
     assert _leftovers(lab) == ""
 
 
+def test_root_needs_no_helper_on_its_own_node_if_ssh_is_off(lab: Lab, tmp_path: Path) -> None:
+    (tmp_path / "dnet-tui").mkdir()
+    (tmp_path / "dnet-tui" / "config.toml").write_text("ssh = false\n")
+    line = [sys.executable, "-m", "tui.cli", "exec", "--tools", "bare", "--", "hostname"]
+    command = lab.manager.enter(line, cwd=ROOT, environment={"XDG_CONFIG_HOME": str(tmp_path)})
+    assert subprocess.run(command, capture_output=True, text=True, timeout=60).stdout == "manager1\n"
+
+
 def test_huge_container_files_are_truncated(lab: Lab) -> None:
     grow = "dd if=/dev/null of=/etc/hosts bs=1M seek=400; exec httpd -f"
     lab.manager.docker("run", "-d", "--name=huge", "-m=16m", BOX, "sh", "-c", grow)
@@ -122,7 +130,7 @@ def test_debug_shell_on_a_node_is_not_the_login_shell(lab: Lab, tmp_path: Path) 
             assert "\n0\n" in shown
             assert f" {lab.nodes[name].address}/" in shown
             app.keys("C-d")
-            app.wait("exited with code 0")
+            app.wait(f"{name} exited with code 0")
             app.answer("j")
             app.wait("▌ worker1")
     wait_for(lambda: not lab.nodes["worker1"].docker("ps", "-aq", "-f", "label=dnet-tui.helper"), "no helper", TIMEOUT)
