@@ -41,6 +41,19 @@ def test_current_tab_and_marks_survive_a_crowded_strip() -> None:
     assert " ✗" in text
 
 
+def test_seven_shells_keep_a_name_and_eleven_keep_their_marks() -> None:
+    def strip(count: int, width: int) -> str:
+        tabs = [
+            TabLabel("● webapp1.1 worker-1", News.ERROR if n == 10 else News.NONE, current=n == 6) for n in range(count)
+        ]
+        items = strip_items(tabs, width, focused=False)
+        assert sum(line_width(item.row) for item in items) <= width
+        return "".join(plain(item.row) for item in items)
+
+    assert strip(7, 71).count("we") == 7
+    assert strip(11, 58).endswith(" 11 ✗  ")
+
+
 def test_prefix_is_one_control_key() -> None:
     assert (Keymap(ACTIONS).prefix, Keymap(ACTIONS, {"dock.prefix": ["^g"]}).prefix) == ("\x1d", "\x07")
     for keys in (["g"], ["F2"], ["^m"], ["^["], ["^g", "^b"]):

@@ -19,8 +19,19 @@ _MIN_WIDTH, _MIN_HEIGHT = 40, 4
 BESIDE_WIDTH = 120
 #: The dock shows two panes from this width if it is below the page, and from this height if it is beside it.
 _SPLIT_WIDTH, _SPLIT_HEIGHT = 140, 30
-#: Limits for the length of a tab's name, tried in turn until the tabs fit.
-_NAME_LIMITS = (*range(40, 2, -1), 0)
+#: Limits for the length of the (other, current) tabs' names, tried in turn until the tabs fit.
+_NAME_LIMITS = (
+    *((n, max(n, 20)) for n in range(40, 5, -1)),
+    (5, 13),
+    (4, 13),
+    (3, 13),
+    (0, 20),
+    (0, 13),
+    (0, 6),
+    (0, 0),
+)
+#: A name that is cut to fewer cells loses the symbol of a running shell.
+_SYMBOL_LIMIT = 8
 
 
 class News(IntEnum):
@@ -103,8 +114,8 @@ class TabLabel(Struct, frozen=True):
 def strip_items(tabs: Sequence[TabLabel], width: int, *, focused: bool) -> list[BarItem]:
     """Renders the tabs, which shrink until they fit. If even their numbers do not, the first ones are left out."""
     rows: list[Line] = []
-    for limit in _NAME_LIMITS:
-        rows = [_tab(number, tab, limit, focused) for number, tab in enumerate(tabs, 1)]
+    for limits in _NAME_LIMITS:
+        rows = [_tab(number, tab, limits[tab.current], focused) for number, tab in enumerate(tabs, 1)]
         if sum(map(line_width, rows)) <= width:
             break
     first, current = 0, next((at for at, tab in enumerate(tabs) if tab.current), 0)
@@ -116,7 +127,7 @@ def strip_items(tabs: Sequence[TabLabel], width: int, *, focused: bool) -> list[
 def _tab(number: int, tab: TabLabel, limit: int, focused: bool) -> Line:
     mark = _MARKS[tab.news]
     name = tab.name.removeprefix(mark[0])  # the name of an ended shell starts with the same symbol
-    name = cut_text(name, max(limit, 20) if tab.current else limit) if limit or tab.current else ""
+    name = cut_text(name.removeprefix(f"{sym('ok')} " if limit < _SYMBOL_LIMIT else ""), limit) if limit else ""
     style = "accent bold reverse" if tab.current and focused else "strong bold" if tab.visible else "muted"
     text = f"{number} {name}".rstrip()
     return ((f"[{text}]" if tab.current else f" {text} ", style), mark, (" ", ""))

@@ -27,7 +27,8 @@ def _state(shell: Shell, _: RenderContext) -> Line:
 
 
 def _container(shell: Shell, _: RenderContext) -> str:
-    return "(node)" if shell.target.key.kind is Kind.NODE else shell.target.name
+    name = "(node)" if shell.target.key.kind is Kind.NODE else shell.target.name
+    return name if shell.target.request.tools is None else f"tools {name}"
 
 
 def _detail(shell: Shell, ctx: RenderContext, cells: int) -> Detail:
