@@ -39,7 +39,7 @@ from backends.engine.prefetch import FIRST_PAINT_TIMEOUT, Prefetch
 from backends.engine.request_defaults import api_version, defaults_for
 from backends.engine.responses import EngineResponse, clock_offset
 from backends.engine.threads import LoopCalls
-from backends.errors import BackendError, Disconnected
+from backends.errors import BackendError, Disconnected, TimedOut
 from backends.model import EngineInfo, Event, Key, Kind, Network, Swarm, Value
 from backends.wire import decode
 
@@ -306,7 +306,13 @@ class SdkEngine:
     async def exec(self, container_id: str, request: ExecRequest) -> HijackedExec:
         from backends.engine import exec as execs
 
-        return self._track(await execs.start(self, container_id, request))
+        try:
+            return self._track(await execs.start(self, container_id, request))
+        except TimedOut as error:
+            if self.shared is None or not (reason := self.shared.saturation_reason):
+                raise
+            hint = "Close a shell or log on it, or raise MaxSessions in its sshd_config."
+            raise TimedOut(f"The node has no free SSH session: {reason}.", hint=hint) from error
 
     async def attach(self, container_id: str, *, kill: bool = True) -> HijackedExec:
         from backends.engine import exec as execs

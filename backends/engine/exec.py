@@ -225,7 +225,8 @@ class HijackedExec:
             return
         self._closed = True
         try:
-            if self._tty and not self._ended.is_set() and not await self._hang_up():
+            # Without an exit code, the output may have ended only because the connection was lost.
+            if self._tty and self._code is None and not await self._hang_up() and not self._ended.is_set():
                 await self._send_exit_keys()
         finally:
             self.disconnect()

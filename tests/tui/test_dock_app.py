@@ -296,6 +296,42 @@ async def test_escape_in_the_same_batch_as_x_frees_the_keyboard() -> None:
         assert workspace.location.view == "nodes"
 
 
+async def test_prefix_typed_while_a_shell_opens_is_reported_as_dropped() -> None:
+    async with docked() as s:
+        workspace = s.app.workspace
+        await s.line("containers")
+        await s.see("webapp1.1")
+        key = next(c.key for c in workspace.cluster.snapshot.containers.values() if c.name.startswith("webapp1.1"))
+        workspace.run_shell(key, ExecRequest())
+        for key, character in (("a", "a"), (PREFIX, "\x1d"), ("W", "W")):
+            workspace.typed_ahead.key(events.Key(key, character))
+        await s.see("^] and the keys after it were dropped")
+
+
+async def test_shell_that_lost_its_connection_is_ended_with_its_tab(monkeypatch: pytest.MonkeyPatch) -> None:
+    hangups = []
+
+    async def hang_up(self: HijackedExec) -> bool:
+        hangups.append(self)
+        return True
+
+    async def wait(self: HijackedExec) -> int:
+        raise Unreachable("the link is down")
+
+    async with docked() as s:
+        await open_shell(s)
+        monkeypatch.setattr(HijackedExec, "_hang_up", hang_up)
+        monkeypatch.setattr(HijackedExec, "wait", wait)
+        session = s.app.workspace.shells.open[0]._session
+        await run(s, "exit")
+        await s.see("lost its connection")
+        await s.pilot.press(PREFIX, "W")
+        await s.see("bash may still be running.")
+        assert hangups == []
+        await s.pilot.press("y")
+        await s.until(lambda: hangups == [session], "the hangup")
+
+
 async def test_late_navigation_leaves_the_keyboard_in_the_dock() -> None:
     async with docked() as s:
         workspace = s.app.workspace

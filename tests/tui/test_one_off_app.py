@@ -43,6 +43,31 @@ async def test_copy_outlives_its_shell_and_is_removed_on_quit() -> None:
         await s.until(lambda: exits == [[]], "the exit")
 
 
+async def test_unwritable_journal_asks_before_the_copy_is_created(tmp_path) -> None:
+    (tmp_path / "file").write_text("")
+    async with docked(journal=tmp_path / "file" / "x" / "journal.jsonl") as s:
+        for key, shown, count in (("n", "Nothing was sent.", 0), ("y", "IN SHELL", 1)):
+            await s.line("run-copy observe_node-exporter")
+            await s.see("Run a copy of")
+            await s.pilot.press("y")
+            await s.see("Send without recording the change?")
+            await s.pilot.press(key)
+            await s.see(shown)
+            assert len(copies(s.server)) == count
+
+
+async def test_failed_removal_is_reported_and_retried() -> None:
+    async with docked() as s:
+        await s.line("run-copy observe_node-exporter")
+        await s.see("Run a copy of")
+        await s.pilot.press("y")
+        await s.see("IN SHELL")
+        s.server.faults.set("/services/observe_node-exporter-copy", "error", times=1)
+        await s.pilot.press(PREFIX, "W", "y")
+        await s.see("docker service rm")
+        await s.until(lambda: copies(s.server) == [], "the removal")
+
+
 async def test_key_shows_the_plan_and_production_asks_for_the_name() -> None:
     async with stage(mark="production") as s:
         await s.line("services shop_postgres")

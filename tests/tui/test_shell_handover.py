@@ -161,10 +161,11 @@ async def test_only_an_unexpected_end_holds_the_terminal(terminal) -> None:
             await real.s.until(lambda: bool(real.notice) or not real.handed_over, "the end")
             assert (text in real.notice, real.handed_over) == (held, held)
             real.enter.set()
-            await real.s.until(lambda: real.program.closed and not real.s.app.workspace.shells.is_busy, "the app")
+            await real.s.until(lambda: not real.s.app.workspace.shells.is_busy, "the app")
             assert len(real.s.app.workspace.shells.open) == held
             for shell in real.s.app.workspace.shells.open:
                 await real.s.app.workspace.shells.close(shell)
+            await real.s.until(lambda: real.program.closed, "the end of the session")
             real.s.app.main.toast.hide()
 
 

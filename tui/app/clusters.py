@@ -181,7 +181,7 @@ class OpenClusters:
 
     def _exit(self) -> None:
         """Exits. Shells are closed first, so that the user sees the error if a copy of a service is left behind."""
-        closing = [work for workspace in self.all for work in workspace.shells.close_all()]
+        closing = [work for workspace in self.all for work in workspace.shells.close_for_exit()]
 
         async def exit_when_removed() -> None:
             if not any(await asyncio.gather(*closing, return_exceptions=True)):

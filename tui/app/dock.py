@@ -192,11 +192,12 @@ class Dock:
     def ask_to_close(self, tab: Tab, asker: Workspace | None = None) -> None:
         """Closes a tab, after a confirmation in the workspace ``asker`` if that ends or removes something."""
         shell = tab.terminal.shell if tab.terminal is not None else None
-        if shell is None or (shell.end is not None and shell.one_off is None):
+        if shell is None or not (shell.may_be_running or shell.one_off):
             self.close(tab)
             return
         asker = asker or self._workspace
-        text = "This removes the copy." if shell.one_off else f"{shell.command} is still running."
+        state = "is still running" if shell.end is None else "may still be running"
+        text = "This removes the copy." if shell.one_off else f"{shell.command} {state}."
         title = f"Close the shell {shell.target.where}?"
         prompt = YesNo(asker, title, (text,), "close", lambda yes: self.close(tab) if yes else None)
         prompt.names_cluster = asker is self._workspace

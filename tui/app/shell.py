@@ -50,7 +50,7 @@ def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
     on_node = target.key.kind is Kind.NODE
     what = f"{command} {target.where}"
     if end is None:
-        # The engine does not stop a command whose terminal goes away, and ``HijackedExec.close`` can only try to.
+        # The engine does not stop a command whose terminal goes away, and ``HijackedExec.close`` may fail to stop it.
         return f"detached from {what}" + ("" if on_node else "; its command may still be running")
     return f"the connection to {what} was lost: {end.problem}" if end.problem else f"{what} {end}"
 

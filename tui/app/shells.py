@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from backends.api import ExecRequest
-from backends.model import Key
+from backends.errors import BackendError
+from backends.model import Key, LinkState
+from tui.screens.tasks import wait_until
 
 if TYPE_CHECKING:
+    from backends.change.run.one_off import OneOff
     from tui.app.workspace import Workspace
     from tui.emulation.shell import Shell
 
 _log = logging.getLogger(__name__)
+
+#: Seconds before each further attempt to remove a copy of a service.
+_RETRY_DELAYS = (1.0, 10.0, 60.0)
 
 
 class Shells:
@@ -89,6 +96,10 @@ class Shells:
         async def close() -> None:
             try:
                 await shell.close()
+            except BackendError:
+                if shell.one_off is not None:
+                    workspace.start_task(self._remove_later(shell.one_off), "remove the copy")
+                raise
             finally:
                 self._closing.discard(shell)
             report()
@@ -100,8 +111,19 @@ class Shells:
             workspace.dock.remove(tab)
         return workspace.start_task(close(), "close the shell")
 
-    def close_all(self) -> list[Awaitable[None]]:
-        """Starts to close the shells while the app can still show an error. Returns the work to wait for."""
+    async def _remove_later(self, copy: OneOff) -> None:
+        """Retries the removal of a copy when the manager responds again. The user has seen the first error."""
+        cluster = self._workspace.cluster
+        for pause in _RETRY_DELAYS:
+            await asyncio.sleep(pause)
+            await wait_until(cluster, lambda: cluster.snapshot.link.state is LinkState.LIVE, None)
+            with contextlib.suppress(BackendError):
+                await copy.clean_up()
+                self._workspace.show_message(f"the {copy.name} has been removed")
+                return
+
+    def close_for_exit(self) -> list[Awaitable[None]]:
+        """Closes the shells while the app can still show an error. The caller must await all that this returns."""
         return [*([self._stop_opening()] if self._opening else []), *map(self.close, self.open)]
 
     async def aclose(self) -> None:

@@ -108,6 +108,8 @@ class Shell:
         self._closing: asyncio.Future[None] | None = None
         self._active = time.monotonic()
         self._session: ExecSession | None = None
+        self._lost: list[ExecSession] = []
+        """Sessions that lost their connection. Closing them ends their commands, so that waits for ``close``."""
         self._tasks: list[asyncio.Task[None]] = []
         self._closing_sessions: list[asyncio.Task[None]] = []
         self._input = bytearray()
@@ -121,6 +123,10 @@ class Shell:
     def idle(self) -> float:
         """Seconds since the last input or output."""
         return time.monotonic() - self._active
+
+    @property
+    def may_be_running(self) -> bool:
+        return self.end is None or bool(self._lost)
 
     @property
     def size(self) -> tuple[int, int]:
@@ -177,7 +183,7 @@ class Shell:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         self._close_session()
-        await asyncio.gather(*self._closing_sessions)
+        await asyncio.gather(*self._closing_sessions, *(session.close() for session in self._lost))
 
     def _close_session(self) -> None:
         session, self._session = self._session, None
@@ -230,6 +236,9 @@ class Shell:
             end = ShellEnd(problem=str(error))
         for task in self._tasks[1:]:
             task.cancel()
+        if end.problem and self.target.key.kind is not Kind.NODE:  # sshd ends a node's shell by itself
+            self._lost.append(session)
+            self._session = None
         self._close_session()
         self.end, self._active = end, time.monotonic()
         self._sent.set()

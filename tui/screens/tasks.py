@@ -28,7 +28,7 @@ class TaskSlot:
         return self._task is not None and not self._task.done() and self._task is not asyncio.current_task()
 
 
-async def wait_until(cluster: Cluster, condition: Callable[[], bool], timeout: float) -> bool:
+async def wait_until(cluster: Cluster, condition: Callable[[], bool], timeout: float | None) -> bool:
     """Waits until a change of the cluster makes ``condition`` true. Returns ``False`` after ``timeout`` seconds."""
     updated = asyncio.Event()
     unsubscribe = cluster.subscribe(lambda _: updated.set())

@@ -225,6 +225,26 @@ class Journal:
             if self._on_unwritable is None or not await self._on_unwritable(error):
                 raise
 
+    async def without_prompts(self) -> Journal:
+        """Asks now what ``record_start`` might ask later, and returns a view of this journal that never asks.
+
+        It is for a change that is sent in a task that cannot be cancelled. Raises ``OSError`` if the user declines.
+        """
+
+        async def decided(_: OSError) -> bool:
+            return agreed
+
+        agreed = False
+        if self._on_unwritable is not None:
+            try:
+                self.require_writable()
+            except OSError as error:
+                if not (agreed := await self._on_unwritable(error)):
+                    raise
+        view = Journal(self.path, decided)
+        view._entries = self._entries
+        return view
+
     def _rotate(self) -> None:
         """Renames the log of changes to the next numbered file, such as ``journal-2.jsonl``, if it is full.
 

@@ -114,10 +114,11 @@ class OneOff:
     async def _launch(self, prepared: Prepared, on_progress: ProgressCallback) -> Task:
         """Creates the service. Returns its task once that runs, has ended or cannot be scheduled."""
         on_progress(f"creating the {self.name}")
-        self._service = prepared.plan.request.subjects[0]
         try:
+            changer = replace(self._changer, journal=await self._changer.journal.without_prompts())
+            self._service = prepared.plan.request.subjects[0]
             # A removal must not overtake the request that creates the service.
-            outcome = await _uninterrupted(self._changer.submit(prepared))
+            outcome = await _uninterrupted(changer.submit(prepared))
         except OSError as error:
             self._service = ""
             raise BackendError(f"{error} Nothing was sent.") from error

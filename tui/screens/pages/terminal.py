@@ -12,7 +12,7 @@ from textual.app import ComposeResult
 from textual.geometry import Region
 
 from backends.api import Interest
-from backends.model import Kind, Snapshot
+from backends.model import Kind, LinkState, Snapshot
 from tui.bridge import Frame
 from tui.emulation.emulator import Emulator
 from tui.emulation.keys import encode_key, encode_paste, encode_raw
@@ -90,7 +90,7 @@ class TerminalPage(TextPage):
 
     def frame(self, frame: Frame) -> None:
         self._ctx = frame.ctx
-        if self.shell.end is not None:
+        if self.shell.end is not None or frame.changes is None or frame.changes.links:
             self.show_state()
 
     def on_unmount(self) -> None:
@@ -217,9 +217,12 @@ class TerminalPage(TextPage):
     def title_counts(self, ctx: RenderContext) -> Line:
         back = f"{plural(self.view.scrolled, 'line')} back" if self.view.scrolled else ""
         state = "   ".join(filter(None, (self.hits, back))) or "{}×{}".format(*self._emulator.size)
+        link, target = ctx.snapshot.links.get(self.shell.target.node_id, ctx.snapshot.link), self.shell.target
+        is_cut = self.shell.end is None and target.key.kind is not Kind.NODE and link.state is LinkState.STALE
+        status = (f"{sym('fail')} not responding", "err bold") if is_cut else (state, "")
         if not self.view.typing:
-            return ((state, ""),)
-        return ((f"{state}   ", ""), (self.ui.keymap.prefix_label, "strong bold"), (" leaves", ""))
+            return (status,)
+        return (status, ("   ", ""), (self.ui.keymap.prefix_label, "strong bold"), (" leaves", ""))
 
     # The scrollback
 
