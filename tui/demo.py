@@ -145,22 +145,27 @@ class DemoNodes:
     async def test(self, node_id: str, mapping: object) -> NodeAccessStatus:
         return NodeAccessStatus(problem=Unreachable("The demo makes no SSH connections."))
 
-    async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
+    def _login(self, node_id: str, request: ExecRequest) -> ExecRequest:
+        """Returns the exec that simulates a login: as root over the Swarm link, and as a user over SSH."""
         script = ("-c", " ".join(request.command)) if request.command else ()
-        login = request if node_id in self.served else replace(request, user="ops", workdir="/home/ops")
-        return await self._cluster.exec_on_host(node_id, replace(login, command=("bash", *script)))
+        request = replace(request, command=("bash", *script))
+        return request if node_id in self.served else replace(request, user="ops", workdir="/home/ops")
+
+    async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
+        return await self._cluster.exec(Key(Kind.NODE, node_id), self._login(node_id, request))
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
-        session, output = await self.shell(node_id, ExecRequest((command,), tty=False)), b""
+        from backends.exec_results import ExecResult, run_one
+
+        request, blank = self._login(node_id, ExecRequest((command,), tty=False)), ExecResult("", "", "", node_id)
         try:
             async with asyncio.timeout(limit):
-                while data := await session.read():
-                    output += data
-                return Completed(await session.wait(), output, b"")
+                result = await run_one(self._cluster, Key(Kind.NODE, node_id), blank, request, asyncio.Semaphore())
         except TimeoutError as error:
             raise TimedOut(f"The command did not finish within {limit:g} s.") from error
-        finally:
-            await session.close()
+        if result.code is None:
+            raise Unreachable(result.problem)
+        return Completed(result.code, result.stdout, result.stderr, result.skipped)
 
     async def connect(self, node_id: str, host: str, port: int) -> NoReturn:
         raise Unreachable("The demo's nodes make no TCP connections.")
@@ -216,20 +221,15 @@ class DemoCluster(EngineCluster):
                 self.add(node.id, self._engine_for(link))
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        """Starts a command in a simulated container, or a debug shell on a node."""
-        from backends.fake.routes.execs import NODE_TOOLS
+        """Starts a command in a simulated container, or on a node."""
+        from backends.fake.routes.execs import NODE_TOOLS, THE_HOST
 
         if request.tools is not None:
             request = replace(request, command=request.command or ("bash",), env=(*request.env, NODE_TOOLS), tools=None)
-        if key.kind is Kind.NODE:
-            return await self.exec_on_host(key.id, request)
-        return await super().exec(key, request)
-
-    async def exec_on_host(self, node_id: str, request: ExecRequest) -> ExecSession:
-        from backends.fake.routes.execs import THE_HOST
-
-        self._raise_if_down(node_id)
-        return await (await self.engine_at(node_id)).exec(THE_HOST, request)
+        if key.kind is not Kind.NODE:
+            return await super().exec(key, request)
+        self._raise_if_down(key.id)
+        return await (await self.engine_at(key.id)).exec(THE_HOST, request)
 
     def _raise_if_down(self, node_id: str) -> None:
         node = self.snapshot.nodes.get(node_id)

@@ -332,6 +332,17 @@ async def test_shell_that_lost_its_connection_is_ended_with_its_tab(monkeypatch:
         await s.until(lambda: hangups == [session], "the hangup")
 
 
+@pytest.mark.parametrize(("code", "news", "shown"), [(0, News.ENDED, "○"), (3, News.ERROR, "✗")])
+async def test_hidden_tab_marks_the_exit_of_its_shell(code: int, news: News, shown: str) -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await s.pilot.press(PREFIX, "E")
+        workspace = s.app.workspace
+        workspace.shells.open[0].send(b"exit %d\r" % code)
+        await s.until(lambda: workspace.dock.tabs[0].news is news, "the mark")
+        await s.see(f" 1 webapp1.1 manager-1 {shown}")
+
+
 async def test_late_navigation_leaves_the_keyboard_in_the_dock() -> None:
     async with docked() as s:
         workspace = s.app.workspace

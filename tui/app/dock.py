@@ -192,7 +192,7 @@ class Dock:
     def ask_to_close(self, tab: Tab, asker: Workspace | None = None) -> None:
         """Closes a tab, after a confirmation in the workspace ``asker`` if that ends or removes something."""
         shell = tab.terminal.shell if tab.terminal is not None else None
-        if shell is None or not (shell.may_be_running or shell.one_off):
+        if shell is None or not shell.is_in_use:
             self.close(tab)
             return
         asker = asker or self._workspace

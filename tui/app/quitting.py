@@ -31,7 +31,7 @@ def confirm_leaving(
     running: list[str] = []
     for one in ending:
         for shell in one.shells.open:
-            if shell.may_be_running or shell.one_off is not None:
+            if shell.is_in_use:
                 fate = "will be closed" if shell.one_off is None else "will be closed, and the copy removed"
                 running.append(one.labelled(f"The shell {shell.target.where} {fate}."))
         own_sent, own_dropped = _unfinished(one)

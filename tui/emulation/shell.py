@@ -125,8 +125,9 @@ class Shell:
         return time.monotonic() - self._active
 
     @property
-    def may_be_running(self) -> bool:
-        return self.end is None or bool(self._lost)
+    def is_in_use(self) -> bool:
+        """Whether closing it may end a command, or removes a copy of a service. The user is then asked first."""
+        return self.end is None or bool(self._lost) or self.one_off is not None
 
     @property
     def size(self) -> tuple[int, int]:

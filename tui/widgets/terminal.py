@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from bisect import bisect_left
 from collections.abc import Callable
-from dataclasses import dataclass
 from itertools import groupby
 
 from rich.cells import cell_len
@@ -70,17 +69,11 @@ class TerminalView(CachedWidget, can_focus=True):
 
     DEFAULT_CSS = "TerminalView { width: 1fr; height: 1fr; }"
 
-    @dataclass
     class Scrolled(Message):
         """Posted when the mouse changes ``scrolled``."""
 
-        view: TerminalView
-
-    @dataclass
     class Resized(Message):
         """Posted when the size changes, so that the owner resizes the emulator and the remote terminal."""
-
-        view: TerminalView
 
     def __init__(
         self, emulator: Emulator, *, send: Callable[[bytes], None], copy: Callable[[str], None], id: str | None = None
@@ -204,7 +197,7 @@ class TerminalView(CachedWidget, can_focus=True):
 
     def on_resize(self) -> None:
         self._sync()
-        self.post_message(self.Resized(self))
+        self.post_message(self.Resized())
 
     # Scrollback
 
@@ -319,7 +312,7 @@ class TerminalView(CachedWidget, can_focus=True):
         self._hold(top)
         self._sync()
         if self.scrolled != before:
-            self.post_message(self.Scrolled(self))
+            self.post_message(self.Scrolled())
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
         if self._forwards(event) and 1 <= event.button <= 3:

@@ -408,8 +408,7 @@ class ChangeFlow:
 
         For example, ``docker service update web`` adds the tasks of ``web``.
         """
-        need = interest_for([goal for change in self._underway.sent for goal in change.goals])
-        return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
+        return interest.merged(interest_for([goal for change in self._underway.sent for goal in change.goals]))
 
     async def _without_journal(self, error: OSError) -> bool:
         """Asks whether to send a change even though it cannot be recorded in the journal (the log of changes)."""
