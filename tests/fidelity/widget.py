@@ -24,6 +24,8 @@ async def draw(steps: Sequence[Step]) -> list[list[list[Cell]]]:
         for step in steps:
             if step.size != emulator.size:
                 await pilot.resize_terminal(*step.size)
+                while view.size != step.size:  # Textual passes a resize on after a delay
+                    await pilot.pause()
                 emulator.resize(*step.size)
             for start in range(0, len(step.output), FEED_SLICE):
                 emulator.feed(step.output[start : start + FEED_SLICE])
