@@ -78,6 +78,8 @@ class FileNote:
     file: FilePosition | None = None
     translated: bool = False
     """False if the key has no effect."""
+    serious: bool = False
+    """True if the difference from ``docker compose`` is dangerous, and must be shown as a warning."""
 
     @property
     def text(self) -> str:
