@@ -1,0 +1,60 @@
+"""What to say about the Compose keys that have no effect in a stack."""
+
+from __future__ import annotations
+
+NO_EFFECT = "has no effect in Swarm"
+
+_GPUS = "reserve generic_resources for a GPU"
+_CPUS = "limit CPU time with cpus"
+_HOOK = "run it in the entrypoint"
+_ADDRESS = "reach the service by its name"
+_POOL = "only the subnet can be set"
+
+#: The Swarm way for each key, by its path without names and indexes. Other keys get ``NO_EFFECT``.
+_ADVICE = {
+    "services.annotations": "use labels",
+    "services.build": "build and push the image first",
+    "services.container_name": "the service name is its DNS name",
+    "services.cpu_count": _CPUS,
+    "services.cpu_percent": _CPUS,
+    "services.cpu_period": _CPUS,
+    "services.cpu_shares": "reserve cpus under deploy.resources",
+    "services.cpuset": _CPUS,
+    "services.deploy.resources.reservations.devices": _GPUS,
+    "services.device_cgroup_rules": "tasks get no devices",
+    "services.devices": "tasks get no devices",
+    "services.dns_opt": "see service update --dns-option-add",
+    "services.domainname": "put the full name in hostname",
+    "services.expose": "all ports are open on its networks",
+    "services.external_links": "share an external network",
+    "services.gpus": _GPUS,
+    "services.group_add": "set a group with user: UID:GID",
+    "services.links": "use service names or network aliases",
+    "services.networks.ipv4_address": _ADDRESS,
+    "services.networks.ipv6_address": _ADDRESS,
+    "services.platform": "constrain node.platform.arch",
+    "services.post_start": _HOOK,
+    "services.pre_start": "use a job and depends_on",
+    "services.pre_stop": "handle stop_signal in the container",
+    "services.privileged": "add capabilities with cap_add",
+    "services.pull_policy": "see --resolve-image",
+    "services.pull_refresh_after": "see --resolve-image",
+    "services.runtime": "set default-runtime on the nodes",
+    "services.security_opt": "the node's defaults apply",
+    "services.shm_size": "mount type: tmpfs at /dev/shm",
+    "services.tmpfs": "use type: tmpfs under volumes",
+    "services.use_api_socket": "mount /var/run/docker.sock",
+    "services.volumes.bind.create_host_path": "create it on the nodes",
+    "services.volumes.bind.selinux": "label the path on the nodes",
+    "services.volumes_from": "mount the same named volumes",
+    "networks.ipam.config.aux_addresses": _POOL,
+    "networks.ipam.config.gateway": _POOL,
+    "networks.ipam.config.ip_range": _POOL,
+}
+#: Keys without which data ends up elsewhere.
+SERIOUS = frozenset({"services.volumes_from"})
+
+
+def explanation(path: str) -> str:
+    """Returns the note for a key with no effect, such as ``services.tmpfs``; empty if there is no advice for it."""
+    return f"has no effect; {_ADVICE[path]}" if path in _ADVICE else ""

@@ -1,0 +1,195 @@
+"""Translates a service of a Compose project into a service of a stack file.
+
+``docker compose config`` adds defaults, cleans paths and sorts lists. Where ``docker stack deploy`` does not, the form
+in the file is restored, so that both commands send the same spec and neither restarts the other's tasks.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from backends.change.compose import cli_features as features
+from backends.change.compose.cli_features import StackFeature, StackFormat
+from backends.change.compose.deploy_section import deploy_keys
+from backends.change.compose.section import ModelSection
+from backends.change.spec import Spec
+
+_UNCHANGED = (
+    *("image", "hostname", "user", "working_dir", "labels", "init", "isolation", "read_only", "tty", "stdin_open"),
+    *("stop_signal", "stop_grace_period", "sysctls"),
+)
+_SETS = ("cap_add", "cap_drop", "dns", "dns_search")
+#: Keys that Compose has already applied.
+_LOADED = ("profiles", "extends", "env_file", "label_file")
+#: An action that only a template written for Swarm has.
+_SWARM_TEMPLATE = re.compile(r"""\{\{-?\s*["`]|\{\{[^}]*\.(Service|Node|Task)\b""")
+
+
+def translate_service(service: ModelSection, file_format: StackFormat, awaited: bool) -> Spec:
+    """Returns the service for the stack file. ``awaited``: other services wait for it to complete."""
+    _check_image(service)
+    service.take(*_LOADED)
+    result = service.take(*_UNCHANGED) | {key: _unique(values) for key, values in service.take(*_SETS).items()}
+    for key, words in service.take("entrypoint", "command").items():
+        result[key] = words
+        if not words and (key == "entrypoint" or "entrypoint" not in result):
+            service.note(key, "has no effect when empty; the image's is used")
+    if "logging" in service.values:
+        result["logging"] = service.child("logging").take("driver", "options")
+    if "healthcheck" in service.values:
+        result["healthcheck"] = _healthcheck(service.child("healthcheck"), file_format)
+    _network_mode(service)
+    return {
+        **result,
+        **_take_if_supported(service, "oom_score_adj", features.OOM_SCORE, file_format),
+        **deploy_keys(service, awaited),
+        "credential_spec": service.child("credential_spec").take("config", "file", "registry"),
+        "environment": dict(_environment(service.child("environment"))),
+        "extra_hosts": _extra_hosts(service),
+        "ulimits": {name: _ulimit(limit) for name, limit in service.pop("ulimits", {}).items()},
+        "ports": _unique(port for entry in service.entries("ports") for port in _ports(entry)),
+        "volumes": [_mount(entry, file_format) for entry in service.entries("volumes")],
+        "networks": {entry.key: _attachment(entry, file_format) for entry in service.entries("networks")},
+        "secrets": [_file_reference(entry, "/run/secrets/") for entry in service.entries("secrets")],
+        "configs": [_file_reference(entry, "/") for entry in service.entries("configs")],
+    }
+
+
+def _unique(values: Iterable[Any]) -> list[Any]:
+    return list({repr(value): value for value in values}.values())
+
+
+def _take_if_supported(section: ModelSection, key: str, feature: StackFeature, file_format: StackFormat) -> Spec:
+    taken = section.take(key)
+    if taken and (missing := file_format.require(feature)):
+        section.note(key, f"has no effect; it needs {missing}")
+        return {}
+    return taken
+
+
+def _check_image(service: ModelSection) -> None:
+    if service.values.get("image"):
+        return
+    if "build" in service.values:
+        fix = f"add image: REGISTRY/{service.key}, then run docker compose build --push"
+        service.fail("build", "has build but no image, and Swarm does not build images", fix)
+    elif "provider" in service.values:
+        service.fail("provider", "has a provider, which Swarm cannot run", "give it a profile, to leave it out")
+    else:
+        service.fail("", "has no image", "add image: NAME")
+
+
+def _network_mode(service: ModelSection) -> None:
+    mode = service.pop("network_mode")
+    if mode == "host":
+        service.note("network_mode", "has no effect; join the external network host")
+    elif mode == "none":
+        service.note("network_mode", "has no effect: the service HAS a network", serious=True)
+    elif mode and ":" in mode:
+        service.note("network_mode", f"has no effect: traffic bypasses {mode.partition(':')[2]}", serious=True)
+    elif mode:
+        service.note("network_mode", "has no effect; it joins the default network")
+
+
+def _healthcheck(section: ModelSection, file_format: StackFormat) -> Spec:
+    if section.pop("disable"):
+        for key in section.take(*section.values):
+            section.note(key, "has no effect; the check is disabled")
+        return {"disable": True}
+    check = section.take("test", "interval", "timeout", "retries", "start_period")
+    return check | _take_if_supported(section, "start_interval", features.START_INTERVAL, file_format)
+
+
+def _environment(section: ModelSection) -> Iterator[tuple[str, str | None]]:
+    for name in list(section.values):
+        value = section.pop(name)
+        if value and "{{" in value and not _SWARM_TEMPLATE.search(value):
+            value = value.replace("{{", '{{"{{"}}')
+            section.note(name, "is escaped: Swarm reads {{ as a template", translated=True)
+        # The CLI replaces an empty value with its own variable of that name, but no variable is named ``NAME=``.
+        yield (f"{name}=", None) if value == "" else (name, value)
+
+
+def _extra_hosts(service: ModelSection) -> list[str]:
+    hosts = service.pop("extra_hosts", ())
+    texts = [f"{name}:{address}" for name, address in hosts.items()] if isinstance(hosts, dict) else hosts
+    entries = sorted({re.sub(r"^([^=:]*)=", r"\1:", text) for text in texts})
+    if len(entries) < 2:
+        return entries
+    written = "\n".join(service.lines("extra_hosts"))
+
+    def place(entry: str) -> int:
+        name, _, address = map(re.escape, entry.partition(":"))
+        match = re.search(rf"(?<![\w.-]){name}[:=]({address}(?![\w.:])|\$)", written)
+        return match.start() if match else len(written)
+
+    return sorted(entries, key=place)
+
+
+def _ulimit(limit: int | Spec) -> int | Spec:
+    return {"soft": 0, "hard": 0} | limit if isinstance(limit, dict) else limit
+
+
+def _ports(entry: ModelSection) -> list[Spec]:
+    port = entry.take("target", "protocol", "mode")
+    if entry.is_written("target"):
+        defaults = {"protocol": "tcp", "mode": "ingress"}
+        port = {key: value for key, value in port.items() if value != defaults.get(key) or entry.is_written(key)}
+    published, address = str(entry.pop("published", "")), entry.pop("host_ip", "")
+    if address not in ("", "0.0.0.0", "::"):
+        where = "its node" if port.get("mode") == "host" else "all nodes"
+        message = f"is OPEN on all addresses of {where}, not only {address}"
+        entry.note("host_ip", message, serious=True, label=f"port {published or port.get('target')}")
+    if not published:
+        return [port]
+    match = re.fullmatch(r"(\d{1,5})(?:-(\d{1,5}))?", published)
+    numbers = range(int(match[1]), int(match[2] or match[1]) + 1) if match else range(0)
+    if not numbers or numbers[-1] > 65535:
+        entry.fail("published", f"publishes the invalid port {published}", "use a number up to 65535")
+        return []
+    if len(numbers) > 1:
+        entry.note("published", "publishes the whole range, not one port", translated=True, label=f"port {published}")
+    return [port | {"published": number} for number in numbers]
+
+
+def _mount(entry: ModelSection, file_format: StackFormat) -> Spec:
+    mount = entry.take("type", "source", "target", "read_only", "consistency")
+    kind, target = mount.get("type"), mount.get("target", "")
+    if re.search(rf"""{re.escape(target)}/(:[\w,]+)?["']?\s*([,\]}}#]|$)""", next(entry.lines("target"), "")):
+        mount["target"] += "/"
+    if kind in ("bind", "npipe"):
+        is_written, options = entry.is_written("bind"), entry.child("bind")
+        if not options.is_written("create_host_path") or not options.values.get("create_host_path"):
+            options.pop("create_host_path")
+        if (bind := options.take("propagation")) or is_written:
+            mount["bind"] = bind
+    elif kind == "tmpfs" and "tmpfs" in entry.values:
+        mount["tmpfs"] = {key: int(size) for key, size in entry.child("tmpfs").take("size").items()}
+    elif kind == "volume" and mount.get("source"):
+        options = entry.child("volume")
+        mount["volume"] = options.take("nocopy", "subpath")
+        if "subpath" in mount["volume"] and (missing := file_format.require(features.SUBPATH)):
+            del mount["volume"]["subpath"]
+            options.note("subpath", f"needs {missing}: the WHOLE volume is mounted", serious=True, label="subpath")
+    elif kind == "image":
+        mount |= {"image": entry.child("image").take("subpath")} if "image" in entry.values else {}
+        if missing := file_format.require(features.IMAGE_MOUNT):
+            entry.fail("type", f"mounts an image, which needs {missing}", "upgrade Docker, or use a volume")
+    return mount
+
+
+def _attachment(entry: ModelSection, file_format: StackFormat) -> Spec:
+    options = _take_if_supported(entry, "driver_opts", features.ATTACHMENT_OPTIONS, file_format)
+    return {"aliases": _unique(entry.pop("aliases", ())), **options}
+
+
+def _file_reference(entry: ModelSection, default_folder: str) -> Spec:
+    """Translates a service's use of a secret or config."""
+    reference = entry.take("source", "target", "uid", "gid", "mode")
+    if reference.get("target") == default_folder + reference["source"] and not entry.is_written("target"):
+        del reference["target"]
+    if isinstance(reference.get("mode"), str):
+        reference["mode"] = int(reference["mode"], 8)
+    return reference

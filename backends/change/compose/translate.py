@@ -1,0 +1,181 @@
+"""Translates a Compose project into a file that ``docker stack deploy`` accepts.
+
+Each key is passed on, translated with a note, or noted as having no effect. A key that ``docker stack deploy`` accepts
+keeps the meaning that it has there, even if the CLI ignores it. The exception is ``restart: "no"``.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from typing import Any
+
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
+from backends.change.cli.flag_error import BadCommand
+from backends.change.compose.cli_features import StackFormat
+from backends.change.compose.dependencies import COMPLETED, read_dependencies
+from backends.change.compose.project import Project, StackFile
+from backends.change.compose.section import ModelSection, TranslationLog
+from backends.change.compose.service_keys import translate_service
+from backends.change.plan_summary import FileNote
+from backends.change.spec import Spec
+
+#: Swarm's rule for the names of services and networks.
+_DNS_NAME = re.compile(r"(?=.{1,63}$)[A-Za-z0-9]([\w-]*[A-Za-z0-9])?", re.ASCII)
+_DATA_NAME = re.compile(r"(?=.{1,64}$)[A-Za-z0-9]([\w.-]*[A-Za-z0-9])?", re.ASCII)
+#: Drivers whose networks exist on one node, unless they are created with ``--scope swarm``.
+_LOCAL_DRIVERS = ("macvlan", "ipvlan", "host", "none", "null")
+#: Characters that JSON allows in a string, but YAML rejects or reads as a line break.
+_NOT_YAML = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
+
+
+def translate(project: Project, env: CommandEnvironment) -> StackFile:
+    """Raises ``BadCommand`` with every problem that would keep Swarm from running the project."""
+    log, file_format = TranslationLog(), StackFormat(env)
+    root = ModelSection(project, log, (), project.model)
+    root.take("name", "version", "include")
+    sections = root.entries("services")
+    graph = read_dependencies(sections)
+    awaited = {name for edges in graph.values() for name, condition in edges.items() if condition == COMPLETED}
+    services = {}
+    for section in sections:
+        _check_name(section, f"{project.name}_{section.key}", _DNS_NAME)
+        services[section.key] = translate_service(section, file_format, section.key in awaited)
+    joined = {name for service in services.values() for name in service["networks"] or ("default",)}
+    file: Spec = {
+        "version": file_format.version,
+        "services": services,
+        "networks": {section.key: _network(section, section.key in joined) for section in root.entries("networks")},
+        "volumes": {
+            section.key: _identity(section) | section.take("driver", "driver_opts", "labels")
+            for section in root.entries("volumes")
+        },
+    }
+    contents: dict[tuple[str, str], bytes] = {}
+    for collection in ("secrets", "configs"):
+        file[collection] = {}
+        for section in root.entries(collection):
+            definition = file[collection][section.key] = _data_object(section)
+            if "file" in definition:
+                contents[collection, definition["name"]] = _content(section, env)
+    root.note_rest()
+    if log.errors:
+        raise BadCommand(*log.errors)
+    depends_on = {
+        f"{project.name}_{name}": {f"{project.name}_{other}": condition for other, condition in edges.items()}
+        for name, edges in graph.items()
+        if edges
+    }
+    return StackFile(_dump(file), contents, depends_on, tuple(sorted(dict.fromkeys(log.notes), key=_file_order)))
+
+
+def _file_order(note: FileNote) -> tuple[str, int]:
+    return (note.file.path, note.file.line) if note.file else ("", 0)
+
+
+def _dump(file: Spec) -> str:
+    """Writes JSON, which the CLI reads as YAML without guessing the type of any string."""
+    text = json.dumps(_escaped(file), ensure_ascii=False, indent=1)
+    return _NOT_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
+
+
+def _escaped(value: Any) -> Any:
+    """Escapes ``$``, which starts a variable in values but not in keys."""
+    if isinstance(value, dict):
+        return {key: _escaped(member) for key, member in value.items()}
+    if isinstance(value, list):
+        return [_escaped(member) for member in value]
+    return value.replace("$", "$$") if isinstance(value, str) else value
+
+
+def _check_name(section: ModelSection, name: str, rule: re.Pattern[str]) -> None:
+    if not rule.fullmatch(name):
+        allowed = "63 letters, digits, - and _" if rule is _DNS_NAME else "64 letters, digits, -, _ and ."
+        fix = f"use at most {allowed}, with a letter or digit at each end"
+        section.fail("name", f"would be named {name}, which Swarm does not allow", fix)
+
+
+def _identity(section: ModelSection) -> Spec:
+    """Takes the name that a network, volume, secret or config has in the swarm, and whether it is external."""
+    if section.pop("external"):
+        return {"name": section.pop("name", section.key), "external": True}
+    return {"name": section.pop("name", f"{section.project.name}_{section.key}")}
+
+
+def _network(section: ModelSection, joined: bool) -> Spec:
+    network = _identity(section)
+    if not joined:
+        section.values.clear()
+        if section.key != "default":
+            section.note("", "has no effect; no service joins it")
+    if not joined or "external" in network:
+        return network
+    _check_name(section, network["name"], _DNS_NAME)
+    network |= section.take("driver", "internal", "attachable", "labels")
+    if network.get("driver") == "bridge":
+        network["driver"] = "overlay"
+        section.note("driver", "becomes overlay; services cannot use bridge", translated=True)
+    elif network.get("driver") in _LOCAL_DRIVERS:
+        fix = "create it with docker network create --scope swarm, and set external: true"
+        if network["driver"] not in ("macvlan", "ipvlan"):
+            fix = f"use external: true and name: {'host' if network['driver'] == 'host' else 'none'}"
+        section.fail("driver", f"has the driver {network['driver']}, which a stack cannot create for services", fix)
+    options = section.child("driver_opts")
+    network["driver_opts"] = options.take(*options.values)
+    for key, value in network["driver_opts"].items() if network.get("driver", "overlay") == "overlay" else ():
+        if key == "encrypted" and str(value).lower() in ("false", "0", "no", "off"):
+            options.note(key, "ENCRYPTS with any value; remove the key", serious=True, label=key)
+        elif key.startswith("com.docker.network.bridge."):
+            options.note(key, "has no effect on an overlay network", label=key.removeprefix("com.docker.network."))
+    if section.values.get("enable_ipv4"):
+        section.pop("enable_ipv4")
+    ipam = section.child("ipam")
+    pools = []
+    for pool in ipam.entries("config"):
+        if section.values.get("enable_ipv6") and ":" in pool.values.get("subnet", ""):
+            continue  # left in the section, and so noted
+        pools += [pool.take("subnet")] if "subnet" in pool.values else []
+    return network | {"ipam": ipam.take("driver") | {"config": pools}}
+
+
+def _data_object(section: ModelSection) -> Spec:
+    """Translates a secret or config. Its content stays out of the file."""
+    definition = _identity(section)
+    if "external" in definition:
+        return definition
+    _check_name(section, definition["name"], _DATA_NAME)
+    definition |= section.take("labels", "template_driver")
+    if section.path[0] == "secrets" and "driver" in section.values:
+        return definition | section.take("driver", "driver_opts")
+    return definition | {"file": os.devnull}
+
+
+def _content(section: ModelSection, env: CommandEnvironment) -> bytes:
+    """Returns the content of a secret or config, and reports it if Swarm would reject it."""
+    key = next((key for key in ("file", "environment") if key in section.values), "content")
+    source, inline = section.pop(key, ""), section.pop("content", "")
+    if key == "file":
+        path = os.path.join(section.project.folder, source)
+        try:
+            content = env.file(path, "")
+        except BadCommand as error:
+            section.fail(key, f"cannot be read: {error}", "create the file, or correct the path")
+            return b""
+        origin = f"the file {path}"
+    elif key == "environment":
+        content = section.project.environment.get(source, inline).encode(errors="surrogateescape")
+        origin = f"the variable {source}"
+    else:
+        content, origin = source.encode(), "its content"
+    kind = str(section.path[0]).removesuffix("s")
+    limit = 500 if kind == "secret" or requires_newer_api("1.42", env.api_version) else 1000
+    if not content:
+        state = "empty or not set" if key == "environment" else "empty"
+        section.fail(key, f"has no content: {origin} is {state}", f"give it a value; Swarm rejects an empty {kind}")
+    elif len(content) >= limit << 10:
+        problem = f"is too large: {origin} has {len(content):,} bytes, and Swarm allows less than {limit} KiB"
+        section.fail(key, problem, "put it into the image or a volume")
+    elif key != "file":
+        section.note(key, f"is stored as a Swarm {kind}", translated=True)
+    return content
