@@ -1,0 +1,82 @@
+"""Chooses the Compose files and env files of a project as ``docker compose`` does."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from backends import folders
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.compose.env_file import EnvFile, estimated_values, read_env_file
+
+_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+_OVERRIDES = tuple(f"{stem}.override.{ending}" for stem in ("compose", "docker-compose") for ending in ("yml", "yaml"))
+
+
+def find_files(env: CommandEnvironment) -> tuple[str, ...]:
+    """Returns the absolute paths of the files that ``docker compose`` would use without ``-f``; empty if none."""
+    values = env.environ
+    with suppress(BadCommand, OSError):  # loading the project reports it
+        values = estimated_values(_env_files((), [env.absolute(".")], env), values)
+    try:
+        return _default_files(values, env)
+    except OSError:  # the working directory was removed
+        return ()
+
+
+def choose_files(
+    files: Sequence[str], env_files: Sequence[str], env: CommandEnvironment
+) -> tuple[tuple[str, ...], str, tuple[EnvFile, ...]]:
+    """Returns the Compose files, the project directory and the env files, of which later ones win."""
+    here = env.absolute(".")
+    paths = tuple(_absolute(path, env) for path in files)
+    is_found = not paths
+    if paths and not env_files and "COMPOSE_FILE" not in env.environ:
+        # A form passes on what was found. The .env that chose these files still applies.
+        with suppress(BadCommand):
+            values = estimated_values(_env_files((), [here], env), env.environ)
+            is_found = "COMPOSE_FILE" in values and _default_files(values, env) == paths
+    nearby = _env_files(env_files, [here], env) if is_found else ()
+    paths = paths or _default_files(estimated_values(nearby, env.environ), env)
+    if not paths:
+        others = sorted(path.name for path in Path(here).glob("*.y*ml"))
+        fix = f"name the file, as in -c {others[0] if others else 'stack.yml'}"
+        raise refuse(f"There is no compose.yaml or docker-compose.yml in {here} or above it", "compose-file", fix)
+    folder = next((os.path.dirname(path) for path in paths if path != "-"), here)
+    if is_found and (folder == here or env_files):
+        return paths, folder, nearby
+    return paths, folder, _env_files(env_files, [folder, here] if is_found else [folder], env)
+
+
+def _default_files(values: Mapping[str, str], env: CommandEnvironment) -> tuple[str, ...]:
+    if named := values.get("COMPOSE_FILE"):
+        paths = named.split(values.get("COMPOSE_PATH_SEPARATOR") or os.pathsep)
+        return tuple(_absolute(path, env) for path in paths if path)
+    here = Path(env.absolute("."))
+    for folder in (here, *here.parents):
+        main, override = (
+            [str(folder / name) for name in names if os.path.exists(folder / name)][:1]
+            for names in (_NAMES, _OVERRIDES)
+        )
+        if main:
+            return (*main, *override)
+    return ()
+
+
+def _env_files(given: Sequence[str], places: Sequence[str], env: CommandEnvironment) -> tuple[EnvFile, ...]:
+    paths = list(given) or [path for path in env.environ.get("COMPOSE_ENV_FILES", "").split(",") if path]
+    if not paths and env.environ.get("COMPOSE_DISABLE_ENV_FILE", "").lower() not in ("1", "t", "true"):
+        paths = [path for place in places if is_env_file(path := os.path.join(place, ".env"))]
+    return tuple(read_env_file(_absolute(path, env), env) for path in paths)
+
+
+def is_env_file(path: str) -> bool:
+    """A folder named ``.env`` is usually a Python environment, and Compose ignores it."""
+    return os.path.exists(path) and not os.path.isdir(path)
+
+
+def _absolute(path: str, env: CommandEnvironment) -> str:
+    return path if path == "-" else env.absolute(folders.expand(path, env.environ))

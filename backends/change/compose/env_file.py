@@ -1,0 +1,108 @@
+"""Scans env files for the line of each variable.
+
+Values are only estimated here, for what must be known before Compose runs: the paths of other files, and sizes.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, refuse
+from backends.change.compose.interpolation import estimated
+from backends.change.stack.limits import MAX_FILE_BYTES, MAX_VALUE_BYTES
+from backends.redaction import HIDDEN
+
+_ENTRY = re.compile(
+    r"""(?:export[ \t]++)?(?P<name>[\w.\[\]-]++)[ \t]*+(?:[=:][ \t]*+"""
+    r"""(?:"(?P<double>(?>(?:[^"\\]|\\.)*))"|'(?P<single>(?>(?:[^'\\]|\\.)*))'|(?P<plain>(?!["'])[^\n]*+))|(?=\r?\n|\Z))""",
+    re.DOTALL,
+)
+_BLANK = re.compile(r"(?>(?:\s++|#[^\n]*+)*)")
+_OPEN_QUOTE = re.compile(r"""(?:export[ \t]++)?([\w.\[\]-]++)[ \t]*+[=:][ \t]*+(["'])""")
+
+
+@dataclass(frozen=True, slots=True)
+class EnvEntry:
+    name: str
+    line: int
+    text: str = field(repr=False)
+    """The value as it is written, without quotes."""
+    is_literal: bool
+    """Whether the value is in single quotes, where ``$`` starts no variable."""
+
+
+@dataclass(frozen=True, slots=True)
+class EnvFile:
+    path: str
+    text: str = field(repr=False)
+    entries: tuple[EnvEntry, ...]
+    bad_offset: int | None
+    """Where the first line starts that is not an assignment, if there is one."""
+
+    def at(self, line: int) -> FilePosition:
+        """Returns a position whose text has only the names of the variables, since any value may be a secret."""
+        names = {entry.line: f"{entry.name}={HIDDEN}" for entry in self.entries}
+        lines = enumerate(self.text.split("\n"), 1)
+        return FilePosition(
+            self.path, line, 0, tuple(names.get(n, HIDDEN if text.strip() else "") for n, text in lines)
+        )
+
+    def syntax_error(self) -> FlagError | None:
+        if self.bad_offset is None:
+            return None
+        rest = self.text[self.bad_offset :]
+        message, fix = "This line is not an assignment", "write NAME=value, or start a comment with #"
+        if quote := _OPEN_QUOTE.match(rest):
+            message, fix = f"The value of {quote[1]} has no closing quote", f"end it with {quote[2]}"
+        elif "\xa0" in rest.partition("\n")[0].partition("=")[0]:
+            message, fix = "This line has a no-break space (U+00A0)", "remove it"
+        position = self.at(self.text.count("\n", 0, self.bad_offset) + 1)
+        return FlagError(message, "env-file", suggestion=fix, file=position)
+
+
+def read_env_file(path: str, env: CommandEnvironment) -> EnvFile:
+    """Raises ``BadCommand`` if the file is unreadable, too large or not UTF-8."""
+    content = env.file(path, "env-file")
+    if len(content) > MAX_FILE_BYTES:
+        raise refuse(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", "env-file", "put large values into a config")
+    try:
+        text = content.replace(b"\0", b"\xff").decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        position = FilePosition(path, line := content.count(b"\n", 0, error.start) + 1, 0, (HIDDEN,) * line)
+        raise BadCommand(
+            FlagError("This line is not UTF-8", "env-file", suggestion="save the file as UTF-8", file=position)
+        ) from None
+    if "\n" not in text.rstrip():  # with the line ends of classic Mac OS, Compose would read one long value
+        text = text.replace("\r", "\n")
+    entries: list[EnvEntry] = []
+    end, counted, line = 0, 0, 1
+    while (blank := _BLANK.match(text, end)) and (start := blank.end()) < len(text):
+        entry = _ENTRY.match(text, start)
+        if entry is None:
+            return EnvFile(path, text, tuple(entries), start)
+        line, counted, end = line + text.count("\n", counted, start), start, entry.end()
+        if (form := entry.lastgroup) and form != "name":
+            value = entry[form].partition(" #")[0].rstrip() if form == "plain" else entry[form]
+            entries.append(EnvEntry(entry["name"], line, value, form == "single"))
+    return EnvFile(path, text, tuple(entries), None)
+
+
+def env_entries(files: Sequence[EnvFile]) -> Iterator[tuple[EnvFile, EnvEntry]]:
+    return ((file, entry) for file in files for entry in file.entries)
+
+
+def estimated_values(files: Sequence[EnvFile], outer: Mapping[str, str]) -> dict[str, str]:
+    """Returns ``outer`` with the variables that ``files`` add. Raises ``BadCommand`` if a value grows too long."""
+    values = dict(outer)
+    for file, entry in env_entries(files):
+        value = entry.text if entry.is_literal else estimated(entry.text, values, MAX_VALUE_BYTES)
+        if len(value) > MAX_VALUE_BYTES:
+            message = f"The value of {entry.name} is longer than {MAX_VALUE_BYTES >> 10} KiB"
+            fix = "put large content into a config or a secret"
+            raise BadCommand(FlagError(message, "env-file", suggestion=fix, file=file.at(entry.line)))
+        if entry.name not in outer:
+            values[entry.name] = value
+    return values

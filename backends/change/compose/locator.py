@@ -1,0 +1,143 @@
+"""Finds where a key of the merged Compose model is written."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import yaml
+
+from backends.change.cli.flag_error import FilePosition
+from backends.change.compose.interpolation import estimated
+from backends.change.compose.nodes import KeyPath, members, text_of, walk
+from backends.change.compose.sources import YamlSource
+
+_WORD = re.compile(r"[^\s:=]+")
+_RANGE = re.compile(r"(\d{1,5})(?:-(\d{1,5}))?(?:/(?:tcp|udp|sctp))?")
+#: Lists that a later file replaces instead of extending.
+_REPLACED = ("command", "entrypoint", "test")
+
+
+class Written(NamedTuple):
+    """A place where a key or a list entry is written."""
+
+    source: YamlSource
+    key: yaml.Node
+    value: yaml.Node
+
+    @property
+    def position(self) -> FilePosition:
+        return self.source.position(self.key)
+
+
+class KeyLocator:
+    """A ``Locator``. It looks keys up on demand, and remembers them."""
+
+    def __init__(self, layers: Sequence[YamlSource], model: Mapping[str, Any] | None = None) -> None:
+        self._model = model or {}
+        self._found: dict[KeyPath, list[Written]] = {(): [Written(s, s.root, s.root) for s in reversed(layers)]}
+        self._members: dict[yaml.Node, dict[str, tuple[yaml.Node, yaml.Node]]] = {}
+
+    def __call__(self, *path: str | int) -> FilePosition | None:
+        for length in range(len(path), 0, -1):
+            if places := self.places(*path[:length]):
+                return places[0].position
+        return None
+
+    def places(self, *path: str | int) -> list[Written]:
+        """Returns every place that contributes to exactly this key. The one that wins is first."""
+        if path not in self._found:
+            parents, step = self.places(*path[:-1]), path[-1]
+            found = self._entry(parents, path, step) if isinstance(step, int) else self._named(parents, step)
+            if len(path) == 2 and path[0] == "services":
+                found = (base for place in found for base in _with_bases(place, str(step)))
+            self._found[path] = list(_until_replaced(found))
+        return self._found[path]
+
+    def names(self, *path: str | int) -> list[str]:
+        """Returns the keys of a mapping, or the texts of a list, in all files."""
+        nodes = [place.value for place in reversed(self.places(*path))]
+        texts = [text_of(item) for node in nodes if isinstance(node, yaml.SequenceNode) for item in node.value]
+        keys = [name for node in nodes for name in members(node) if self.places(*path, name)]
+        return list(dict.fromkeys([*keys, *texts]))
+
+    def _named(self, parents: Sequence[Written], name: str) -> Iterator[Written]:
+        for source, _, node in parents:
+            if isinstance(node, yaml.SequenceNode):
+                for item in reversed(node.value):
+                    text = estimated(text_of(item), source.scope.estimates)
+                    if text == name or text.startswith((f"{name}=", f"{name}:")):
+                        yield Written(source, item, item)
+                continue
+            if node not in self._members:
+                self._members[node] = members(node)
+            if pair := self._members[node].get(name):
+                yield Written(source, *pair)
+
+    def _entry(self, parents: Sequence[Written], path: KeyPath, index: int) -> Iterator[Written]:
+        """Compose merges, expands and sorts lists, so an entry is recognised by its content."""
+        is_replaced = len(path) > 1 and path[-2] in _REPLACED
+        written = [place for parent in reversed(parents[:1] if is_replaced else parents) for place in _items(parent)]
+        value: Any = self._model
+        try:
+            for step in path:
+                value = value[step]
+        except (LookupError, TypeError):
+            value = None
+        if value is None or is_replaced or not written:
+            yield from written[index : index + 1]
+            return
+        wanted = set(_words(value))
+        scores = [(_likeness(place, wanted), number == index, number) for number, place in enumerate(written)]
+        if len(parents) > 1:  # of equal entries, the later file's wins
+            scores = [(likeness, likeness == 0 and is_same, number) for likeness, is_same, number in scores]
+        yield written[max(scores)[2]]
+
+
+def _items(parent: Written) -> list[Written]:
+    if isinstance(parent.value, yaml.SequenceNode):
+        return [Written(parent.source, item, item) for item in parent.value.value]
+    return [Written(parent.source, *pair) for pair in members(parent.value).values()]
+
+
+def _words(value: Any) -> Iterator[str]:
+    if isinstance(value, dict | list):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _words(item)
+    else:
+        yield from _WORD.findall(str(value))
+
+
+def _likeness(place: Written, wanted: set[str]) -> float:
+    """Returns how many words of a list entry are among ``wanted``, less a little for each that is not."""
+    texts = [text_of(place.key), *(text_of(node) for _, node in walk(place.value))]
+    score = 0.0
+    for word in set(_WORD.findall(estimated(" ".join(texts), place.source.scope.estimates))):
+        is_wanted = word in wanted
+        if ports := _RANGE.fullmatch(word):
+            numbers = range(int(ports[1]), int(ports[2] or ports[1]) + 1)
+            protocol = word.partition("/")[2]
+            is_wanted = any(other.isdecimal() and int(other) in numbers for other in wanted)
+            score += (0.5 if protocol in wanted else -0.5) if protocol else 0
+        score += 1 if is_wanted else -0.01
+    return max(score, 0)
+
+
+def _with_bases(place: Written, name: str) -> Iterator[Written]:
+    """Yields a service, and then those that it extends."""
+    yield place
+    source, seen = place.source, {(place.source, name)}
+    while (base := source.bases.get(name)) and base not in seen and base[1] in base[0].services:
+        seen.add(base)
+        source, name = base
+        yield Written(source, *source.services[name])
+
+
+def _until_replaced(places: Iterable[Written]) -> Iterator[Written]:
+    for place in places:
+        if place.value.tag == "!reset":
+            return
+        yield place
+        if place.value.tag == "!override":
+            return

@@ -1,0 +1,128 @@
+"""Checks what the services of a Compose project refer to.
+
+Compose's own consistency check is turned off, because it refuses files that ``docker stack deploy`` accepts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from graphlib import CycleError, TopologicalSorter
+from typing import Any
+
+import yaml
+
+from backends.change.cli.flag_error import BadCommand, FlagError, closest, did_you_mean
+from backends.change.compose.interpolation import estimated
+from backends.change.compose.locator import KeyLocator
+from backends.change.compose.nodes import entries, member, members, text_of
+from backends.change.compose.probe import RESOURCES
+from backends.change.plan_summary import FileNote
+from backends.state.wording import listing
+
+
+def profiles_of(name: str, written: KeyLocator) -> list[str]:
+    return [
+        estimated(text_of(entry), place.source.scope.estimates)
+        for place in written.places("services", name, "profiles")
+        for entry in entries(place.value)
+    ]
+
+
+def check_profiles(profiles: Sequence[str], model: Mapping[str, Any], written: KeyLocator) -> None:
+    known = {profile for name in written.names("services") for profile in profiles_of(name, written)}
+    known |= {profile for service in model["services"].values() for profile in service.get("profiles", ())}
+    for profile in profiles:
+        if profile != "*" and profile not in known:
+            fix = did_you_mean(profile, known) or "leave it out: the project has no profiles"
+            raise BadCommand(FlagError(f"No service has the profile {profile}", "profile", suggestion=fix))
+    if not model["services"]:
+        if known:
+            fix = f"choose a profile: {listing(sorted(known), 6)}"
+            raise BadCommand(FlagError("Every service has a profile, and none is active", "profile", suggestion=fix))
+        fix = "add one below services:"
+        raise BadCommand(
+            FlagError("The project has no services", "compose-file", suggestion=fix, file=written("services"))
+        )
+
+
+def _referenced(service: Mapping[str, Any], kind: str) -> Iterator[tuple[str | int, str]]:
+    """Yields the key or index of each reference of a service to a resource, with the name of the resource."""
+    if kind == "networks":
+        yield from ((name, name) for name in service.get(kind, ()))
+        return
+    for index, entry in enumerate(service.get(kind, ())):
+        if entry.get("source") and (kind != "volumes" or entry.get("type") == "volume"):
+            yield index, entry["source"]
+
+
+def check_resources(model: Mapping[str, Any], written: KeyLocator) -> None:
+    errors = []
+    for name, service in model["services"].items():
+        for kind in RESOURCES:
+            declared = model.get(kind, {})
+            for step, target in _referenced(service, kind):
+                if target not in declared and (kind, target) != ("networks", "default"):
+                    near = closest(target, declared)
+                    fix = f"did you mean {near}?" if near else f"declare {target} in the top-level {kind}"
+                    message = f"{name} uses the {kind[:-1]} {target}, which is not declared"
+                    position = written("services", name, kind, step)
+                    errors.append(FlagError(message, "compose-file", suggestion=fix, file=position))
+    if errors:
+        raise BadCommand(*errors)
+
+
+def drop_idle_resources(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> None:
+    """Removes the resources that only inactive services use. Those that no service uses stay, as in a stack."""
+    for kind in RESOURCES:
+        idle = {"default"} if kind == "networks" and not written.places(kind, "default") else set()
+        for place in (place for name in inactive for place in written.places("services", name, kind)):
+            idle |= set(members(place.value))
+            idle |= {text_of(member(entry, "source") or entry).partition(":")[0] for entry in entries(place.value)}
+        for name in idle - {
+            target for service in model["services"].values() for _, target in _referenced(service, kind)
+        }:
+            model.get(kind, {}).pop(name, None)
+        if not model.get(kind):
+            model.pop(kind, None)
+
+
+def settle_dependencies(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> list[FileNote]:
+    """Removes the dependencies that cannot be met, with a note for each.
+
+    Raises ``BadCommand`` instead for a required one in the long syntax. ``docker stack deploy`` ignores the short one.
+    """
+    services, notes = model["services"], list[FileNote]()
+
+    def is_strict(name: str, other: str) -> bool:
+        places = written.places("services", name, "depends_on", other)
+        is_long = any(isinstance(place.value, yaml.MappingNode) for place in places)
+        return is_long and services[name]["depends_on"][other].get("required", True)
+
+    def drop(name: str, other: str, problem: str, fix: str) -> None:
+        position = written("services", name, "depends_on", other)
+        if is_strict(name, other):
+            raise BadCommand(
+                FlagError(f"{name} depends on {other}, {problem}", "compose-file", suggestion=fix, file=position)
+            )
+        if written.places("services", name, "depends_on", other):
+            notes.append(FileNote(f"{name}: depends_on", f"has no effect for {other}, {problem}", position))
+        del services[name]["depends_on"][other]
+        if not services[name]["depends_on"]:
+            del services[name]["depends_on"]
+
+    for name, service in services.items():
+        for other in [other for other in service.get("depends_on", ()) if other not in services]:
+            if other in inactive:
+                fix = f"activate the profile {next(iter(profiles_of(other, written)), '')}, or add required: false"
+                drop(name, other, "whose profile is not active", fix)
+            else:
+                drop(name, other, "which is not a service", did_you_mean(other, set(services) - {name}) or "remove it")
+    while True:
+        try:
+            TopologicalSorter({name: service.get("depends_on", ()) for name, service in services.items()}).prepare()
+        except CycleError as error:
+            cycle = error.args[1][::-1]
+            name, other = min(zip(cycle, cycle[1:], strict=False), key=lambda edge: is_strict(*edge))
+            drop(name, other, f"which makes a cycle: {' → '.join(cycle)}", "remove one of these dependencies")
+        else:
+            return notes
