@@ -106,6 +106,8 @@ class PredictedEffect:
     """True if the object to remove does not exist, which ``--force`` ignores."""
     resumed: bool = False
     """True if the effect comes from an earlier service update that was waiting for a free node and may now continue."""
+    housekeeping: bool = False
+    """True for a stack's revision, and for a version of a secret or config that no kept revision needs."""
     note: str = ""
     container: str = ""
     """ID of the container that this effect removes together with its anonymous volumes; empty if there is none."""
@@ -114,6 +116,8 @@ class PredictedEffect:
 
     @property
     def risk_level(self) -> RiskLevel:
+        if self.housekeeping:
+            return RiskLevel.NONE
         if self.action is Action.REMOVE:
             if self.kind == "task":  # an entry of the task history; its volumes are effects of their own
                 return RiskLevel.NONE

@@ -12,7 +12,7 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.pflags import Parsed, read_flags
 from backends.change.cli.words import Word, first_command, line_words, words_from_argv
-from backends.change.request import SHORT, SSH_PREFIX, Request
+from backends.change.request import OWN_PROGRAM, SHORT, SSH_PREFIX, Request
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verbs_of
 
 #: Options of ``sudo`` that take a value.
@@ -152,12 +152,16 @@ def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     verb = verb_named(noun.text, name)
     if verb is not None:
         return verb
-    if noun.text not in NOUNS:
+    if noun.text not in NOUNS and noun.text != OWN_PROGRAM:
         near = get_close_matches(noun.text, NOUNS, n=1)
         message = f"docker: unknown command: docker {noun.text}"
         return _error_at(noun, message, f"did you mean docker {near[0]}?" if near else f"one of {', '.join(NOUNS)}")
     verbs = sorted({verb.words[1] for verb in verbs_of(noun.text).values()})
     one_of = f"one of {', '.join(verbs)}"
+    if noun.text == OWN_PROGRAM:
+        return _error_at(
+            words[len(words) > 1], f"{noun.text} {name}".strip() + " is not a command that changes a stack.", one_of
+        )
     if not name or name.startswith("-"):
         return _error_at(noun, f"docker {noun.text} requires a subcommand.", one_of)
     near = get_close_matches(name, verbs, n=1)

@@ -136,7 +136,7 @@ class Plan(PlanSummary):
 
         Empty if the plan was made from cached data alone, without contacting the engine.
         """
-        return self.compiled.steps if self.compiled is not None else ()
+        return (*self.compiled.steps, *self.compiled.housekeeping) if self.compiled is not None else ()
 
     @property
     def requests(self) -> list[dict[str, Json]]:
@@ -170,7 +170,13 @@ async def plan(
     custom_steps = verb_of(request).steps
     if custom_steps is not None:
         compiled = replace(compiled, steps=custom_steps(request, snapshot))
-    return await plan_of(compiled, Inspector(snapshot, lookup, engine_of, other_tasks), env)
+    inspector, preflight = Inspector(snapshot, lookup, engine_of, other_tasks), verb_of(request).preflight
+    if preflight is not None and not request.options.flag("skip-checks"):
+        try:
+            compiled = await preflight(compiled, inspector)
+        except BadCommand as refused:
+            return refused.errors
+    return await plan_of(compiled, inspector, env)
 
 
 async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None) -> Plan:

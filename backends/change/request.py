@@ -30,6 +30,8 @@ SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
 _SHORT_NAMES = {" ".join(words): short for short, words in SHORT.items()}
 #: Prefix of the engine address in a command for one swarm node: ``docker -H ssh://worker-1 stop web``.
 SSH_PREFIX = "ssh://"
+#: The first word of the commands that docker does not have, such as ``dnet-tui deploy``.
+OWN_PROGRAM = "dnet-tui"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,6 +65,11 @@ class Request:
         """Returns the command's name as usually typed: ``stop`` instead of ``container stop``."""
         name = " ".join(cls.syntax.split()[:2])
         return _SHORT_NAMES.get(name, name)
+
+    @property
+    def is_docker(self) -> bool:
+        """False for dnet-tui's own commands."""
+        return not self.syntax.startswith(OWN_PROGRAM)
 
     def value(self, flag: str, default: Any = None) -> Any:
         """Returns the parsed last value of a flag. Raises ``BadValue``."""
@@ -161,7 +168,7 @@ def redacted_line(request: Request) -> str:
 def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
     """Returns a request's docker command as an argument list."""
     host_option = ("-H", f"{SSH_PREFIX}{request.node}") if request.node else ()
-    words = ["docker", *host_option, *request.short_name().split()]
+    words = [*(("docker", *host_option) if request.is_docker else ()), *request.short_name().split()]
     entrypoint = request.options.text("entrypoint")
     for name, values in request.options.items:
         flag = request.flags[name]

@@ -19,6 +19,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.effects import PredictedEffect
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, as_object, nested
+from backends.change.stack_change import StackChange
 from backends.errors import ApiError, BadResponse, NotFound
 from backends.redaction import redacted_body
 
@@ -76,6 +77,8 @@ class ApiCall:
     """Path of a new local file that receives the created object's ID (``--cidfile``)."""
     effects: tuple[PredictedEffect, ...] = field(default=(), compare=False)
     """The predicted effects of this request on the cluster."""
+    waits_for: tuple[str, ...] = ()
+    """Names of the services of the same stack that must be ready before this request is sent."""
 
     @property
     def parsed(self) -> ParsedPath:
@@ -108,6 +111,7 @@ class ApiCall:
         changes that it is predicted to cause.
         """
         call: dict[str, Json] = {"method": self.method, "path": self.path, "body": redacted_body(self.body)}
+        call |= {"waits_for": list(self.waits_for)} if self.waits_for else {}
         return call if self.reads else call | {"effects": [effect.as_json() for effect in self.effects]}
 
 
@@ -174,6 +178,9 @@ class Compiled:
     """Labels, such as ``network shop_back``, of existing objects that differ from the compose file but that a stack
     deploy does not update.
     """
+    stack: StackChange | None = None
+    housekeeping: tuple[ApiCall, ...] = ()
+    """The requests that record a stack's revisions and remove old ones. A revision's data is added when it is sent."""
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
         """Returns the old and new spec of the object that the API request ``write`` updates.
@@ -195,7 +202,7 @@ class Compiled:
     @property
     def effects(self) -> tuple[PredictedEffect, ...]:
         """The predicted effects of all the API requests."""
-        return tuple(effect for step in self.steps for effect in step.effects)
+        return tuple(effect for step in (*self.steps, *self.housekeeping) for effect in step.effects)
 
     def with_ids(self, created_ids: Mapping[str, str]) -> Compiled:
         """Returns a copy of the API requests with ID placeholders replaced by real IDs.
@@ -229,11 +236,19 @@ class Recorder:
         self.warnings: list[str] = []
         self.unchanged: list[str] = []
         self.ignored: list[str] = []
+        self.stack: StackChange | None = None
+        self.housekeeping: list[ApiCall] = []
         self._targets: list[SpecChange] = []
 
     def compiled(self, request: Request) -> Compiled:
         steps, warnings, targets = tuple(self.steps), tuple(self.warnings), tuple(self._targets)
-        return Compiled(request, steps, warnings, targets, tuple(self.unchanged), tuple(self.ignored))
+        unchanged, ignored, housekeeping = tuple(self.unchanged), tuple(self.ignored), tuple(self.housekeeping)
+        return Compiled(request, steps, warnings, targets, unchanged, ignored, self.stack, housekeeping)
+
+    @property
+    def engine(self) -> Lookup:
+        """The engine itself, for lookups that the docker CLI would not make."""
+        return self._lookup
 
     @property
     def api_version(self) -> str:

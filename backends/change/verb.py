@@ -16,7 +16,8 @@ from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import FlagTable, Source
 from backends.change.diagnostic import Diagnostic
 from backends.change.plan_summary import PlanSummary, Undo
-from backends.change.request import Request
+from backends.change.predict.inspector import Inspector
+from backends.change.request import OWN_PROGRAM, Request
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder, WriteResult
 from backends.model import Kind, Snapshot
 from backends.model.routes import SubnetRoute
@@ -66,6 +67,10 @@ class Verb(Generic[R]):
 
     If the command targets a service, only that service's tasks are reloaded.
     """
+    load: Callable[[R, CommandEnvironment], Awaitable[R]] | None = None
+    """Completes the request from local files, before anything is fetched from the engine. Raises ``BadCommand``."""
+    preflight: Callable[[Compiled, Inspector], Awaitable[Compiled]] | None = None
+    """Checks the API calls against the nodes, and adds warnings. Raises ``BadCommand`` and ``backends.errors``."""
     fetch_inputs: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
     """Fetches data that the plan needs beyond the command line and the listings. Raises ``BadCommand`` and
     ``backends.errors``.
@@ -150,13 +155,17 @@ class Verb(Generic[R]):
     @property
     def usage(self) -> str:
         """The usage line: ``docker service create [OPTIONS] IMAGE [COMMAND] [ARG...]``."""
-        return " ".join(filter(None, ("docker", self.short_name, "[OPTIONS]" if self.table else "", self.arguments)))
+        return " ".join(filter(None, (self._command, "[OPTIONS]" if self.table else "", self.arguments)))
+
+    @property
+    def _command(self) -> str:
+        return self.name if self.words[0] == OWN_PROGRAM else f"docker {self.short_name}"
 
     def count_error(self, count: int) -> FlagError | None:
         """Returns the docker CLI's error if ``count`` is the wrong number of arguments for this subcommand."""
         if self.min_args <= count and (self.max_args is None or count <= self.max_args):
             return None
-        command = f"docker: 'docker {self.short_name}'"
+        command = f"'{self.name}'" if self.words[0] == OWN_PROGRAM else f"docker: '{self._command}'"
         if self.max_args == 0:
             return FlagError(f"{command} accepts no arguments", suggestion=self.usage)
         noun = "argument" if self.min_args == 1 else "arguments"

@@ -10,7 +10,7 @@ from importlib import import_module
 from types import MappingProxyType
 from typing import Any
 
-from backends.change.request import Request, RequestSequence
+from backends.change.request import OWN_PROGRAM, Request, RequestSequence
 from backends.change.verb import Verb
 
 AnyVerb = Verb[Any]
@@ -38,9 +38,10 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
     """Returns the subcommands of a docker command such as ``service``, keyed by name and by alias. Empty for an unknown
     command.
     """
-    if noun not in NOUNS:
+    package = "deploy" if noun == OWN_PROGRAM else NOUNS.get(noun)
+    if package is None:
         return MappingProxyType({})
-    declared = _declared(f"backends.change.{NOUNS[noun]}").values()
+    declared = _declared(f"backends.change.{package}").values()
     verbs = {verb.words[1]: verb for verb in declared if verb.words[0] == noun}
     aliases = {"remove": "rm"} | ({"up": "deploy", "down": "rm"} if noun == "stack" else {})
     return MappingProxyType(verbs | {other: verbs[word] for other, word in aliases.items() if word in verbs})

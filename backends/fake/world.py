@@ -70,6 +70,8 @@ class World:
         self.networks: dict[str, Obj] = {}
         self.configs: dict[str, Obj] = {}
         self.secrets: dict[str, Obj] = {}
+        self.secret_data: dict[str, str] = {}
+        """The content of the secrets that were created through the API, by ID."""
         self.hosts: dict[str, FakeHost] = {}
         self.quorum = True
         self.failing: list[tuple[str, int, str]] = []

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from backends.model.base import LOCK_LABEL as LOCK_LABEL
+from backends.model.base import REVISION_LABEL as REVISION_LABEL
 from backends.model.base import STACK_LABEL as STACK_LABEL
+from backends.model.base import STOPPED_LABEL as STOPPED_LABEL
 from backends.model.base import Key as Key
 from backends.model.base import Kind as Kind
 from backends.model.base import Value as Value

@@ -47,3 +47,7 @@ class Key(NamedTuple):
 
 #: Label by which ``docker stack deploy`` marks a stack's objects.
 STACK_LABEL = "com.docker.stack.namespace"
+#: Labels of the configs that hold a stack's revisions and its lock. The values are the number and the stack's name.
+REVISION_LABEL, LOCK_LABEL = "dnet-tui.revision", "dnet-tui.lock"
+#: Label of a service whose stack is stopped. Its value is the replica count to start with, or ``global``.
+STOPPED_LABEL = "dnet-tui.stopped"

@@ -207,7 +207,7 @@ async def apply_concurrently(
     goals: list[tuple[Goal, ...]] = []
     for changer, prepared in parts:
         try:
-            outcome = await changer.submit(prepared)
+            outcome = await changer.submit(prepared, on_progress=on_progress, on_waiting=on_accepted)
         except OSError as error:
             if not outcomes and not keep_going:
                 raise

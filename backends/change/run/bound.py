@@ -58,7 +58,7 @@ class Prepared:
     @property
     def changes(self) -> bool:
         """True if the planned docker command would send any API call that changes something."""
-        return bool(self.compiled.writes)
+        return bool(self.compiled.writes or self.compiled.housekeeping)
 
 
 def named_objects(request: Request) -> tuple[NamedObject, ...]:

@@ -11,15 +11,18 @@ import contextlib
 import time
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
 from backends.api import Engine, Filters
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import FlagError, refuse
+from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
+from backends.change.cli.flags import OptionSet
 from backends.change.cli.secrets import has_no_redactions
+from backends.change.deploy.requests import StackRollback
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
 from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of
@@ -41,6 +44,7 @@ from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, build_result, target_label
 from backends.change.run.send import recheck, send, with_outcome
+from backends.change.run.stack_run import StackRun, record_result
 from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, NodeWatch, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
@@ -274,7 +278,11 @@ class Changer:
         ``expected`` lists the objects that the user selected, to detect one that has since been recreated.
         ``alongside`` lists commands that will run first.
         """
-        env = env or self.environment
+        env, load = env or self.environment, verb_of(request).load
+        try:
+            request = request if load is None else await load(request, env)
+        except BadCommand as refused:
+            return refused.errors
         snapshot = await self.fetch_snapshot(request)
         # On the primary engine, the command means the same without ``-H``.
         request = replace(request, node=snapshot.node_name(self.node_id) if self.node_engine is not None else "")
@@ -344,12 +352,17 @@ class Changer:
         return Operation(record, folder_of(self.journal))
 
     async def submit(
-        self, prepared: Prepared, *, override: bool = False, on_progress: ProgressCallback = lambda _: None
+        self,
+        prepared: Prepared,
+        *,
+        override: bool = False,
+        on_progress: ProgressCallback = lambda _: None,
+        on_waiting: AcceptedCallback = lambda *_: None,
     ) -> Outcome:
         """Sends a prepared docker command to the engine, without waiting for it to take full effect.
 
         Objects are addressed by ID, in case their names have been reused. ``on_progress`` receives the progress of
-        image pulls.
+        image pulls. ``on_waiting`` receives the goals that further requests wait for, and must have them watched.
 
         Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
         written. In both cases nothing was sent.
@@ -369,10 +382,11 @@ class Changer:
         if self.tracker is None and len(prepared.compiled.writes) > 1:
             with self.operation(plan.title, (prepared,)) as operation:
                 return await replace(self, tracker=operation.part(0)).submit(
-                    prepared, override=override, on_progress=on_progress
+                    prepared, override=override, on_progress=on_progress, on_waiting=on_waiting
                 )
         engine = self.engine  # a failover must not move the remaining steps to another machine
-        outcome = await send(
+        send_all = partial(
+            send,
             prepared.compiled,
             BoundEngine(engine, prepared.bound, lambda: self.cluster.snapshot, prepared.snapshot),
             readonly=self.readonly,
@@ -383,6 +397,11 @@ class Changer:
             pull=lambda step: pull(engine, step, on_progress),
             observer=WriteRecorder(self.tracker, prepared, self.now, engine.api_version) if self.tracker else None,
         )
+        if prepared.compiled.stack is not None and prepared.changes:
+            run = StackRun(prepared, prepared.compiled.stack, engine, self.cluster, self.clock, on_progress, on_waiting)
+            outcome = await run.run(partial(send_all, before_write=run.before_write))
+        else:
+            outcome = await send_all()
         remember = verb_of(plan.request).on_success
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, engine, self.environment)
@@ -442,6 +461,8 @@ class Changer:
             result = build_result(prepared.compiled, outcome, statuses)
             if goals:
                 self._close(prepared, result)
+        if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and (goals or not prepared.compiled.writes):
+            await record_result(self.engine, outcome, succeeded=result.ok)
         return result
 
     async def apply(
@@ -454,11 +475,46 @@ class Changer:
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult:
         """Runs a prepared docker command, and waits until it has taken full effect or failed."""
-        outcome = await self.submit(prepared, override=override, on_progress=on_progress)
+        accepted = on_accepted or (lambda *_: None)
+        outcome = await self.submit(prepared, override=override, on_progress=on_progress, on_waiting=accepted)
         goals = self.goals(prepared, outcome)
-        if on_accepted is not None and outcome.state is OutcomeState.DONE:
-            on_accepted(outcome, goals)
-        return await self.follow(prepared, outcome, goals, on_progress, wait_forever=wait_forever)
+        if outcome.state is OutcomeState.DONE:
+            accepted(outcome, goals)
+        rolls_back = prepared.plan.request.options.flag("rollback-on-failure")
+        result = await self.follow(prepared, outcome, goals, on_progress, wait_forever=wait_forever and not rolls_back)
+        if rolls_back and not result.ok and result.status is not ChangeStatus.UNKNOWN and outcome.done:
+            return await self._rolled_back(prepared, result, on_progress, accepted)
+        return result
+
+    async def _rolled_back(
+        self, prepared: Prepared, failed: ChangeResult, on_progress: ProgressCallback, on_accepted: AcceptedCallback
+    ) -> ChangeResult:
+        """Restores a stack after a change with ``--rollback-on-failure`` has failed. Returns the combined result."""
+        stack, cause = prepared.compiled.stack, f"{failed.message.rstrip('.')}."
+        if stack is None or not stack.undo:
+            return replace(failed, message=f"{cause} There is no earlier revision to roll back to.")
+        options = prepared.plan.request.options
+        kept = {name: options.values(name) for name in ("with-registry-auth", "wait-timeout")}
+        request = StackRollback(
+            name=stack.name, revision=str(stack.undo), options=OptionSet.of(StackRollback.flags, kept)
+        )
+        on_progress(f"{cause} Rolling back to revision {stack.undo}.")
+        try:
+            back = await replace(self, tracker=None).prepare(request, expected=())
+            if not isinstance(back, Prepared):
+                problem = back[0].message
+            elif back.compiled.stack and back.compiled.stack.newest not in (failed.outcome.revision, stack.newest):
+                problem = "someone else has deployed since"
+            else:
+                result = await replace(self, tracker=None).apply(
+                    back, on_progress, on_accepted=lambda sent, goals: on_accepted(replace(sent, continues=True), goals)
+                )
+                if result.ok:
+                    return replace(failed, message=f"{cause} {result.message}.", hint="")
+                return replace(failed, message=f"{cause} The rollback failed too: {result.message}", hint="")
+        except (BackendError, OSError) as error:
+            problem = str(error)
+        return replace(failed, message=f"{cause} {stack.name} was not rolled back: {problem.rstrip('.')}.")
 
     async def recheck(
         self,

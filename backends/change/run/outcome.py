@@ -57,6 +57,12 @@ class Outcome:
     """For an unknown outcome: the API request whose response was lost, and its spec change if it is an update."""
     entry: JournalEntry | None = None
     """The change's journal entry, if any."""
+    continues: bool = False
+    """True while further requests wait for the services that were sent so far."""
+    waited: float = 0.0
+    """Seconds that were spent waiting between the requests."""
+    revision: str = ""
+    """ID of the stack's revision that was recorded, if any."""
 
     @property
     def ids(self) -> tuple[str, ...]:

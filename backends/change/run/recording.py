@@ -51,7 +51,7 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
     request, writes = prepared.plan.request, prepared.compiled.writes
     # ``service rm a b`` is equivalent to one command per name.
     separable = 1 < len(writes) == len(request.subjects) == len(request.arguments)
-    separable = separable and verb_of(request).words[0] != "stack"
+    separable = separable and request.is_docker and verb_of(request).words[0] != "stack"
     for number, write in enumerate(writes):
         step = replace(step_of(write, prepared), part=part, group=first, line=_stored(request))
         if len(writes) == 1:

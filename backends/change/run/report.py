@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from backends.change.deploy.requests import StackStop
 from backends.change.request import Request
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState
@@ -13,6 +14,7 @@ from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.change.spec import nested
 from backends.change.steps import Compiled, SpecChange
 from backends.change.verbs import verb_of
+from backends.quoting import command_line
 from backends.state.wording import listing, plural
 
 
@@ -60,14 +62,18 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
-        return ChangeResult(ChangeStatus(outcome.state.value), message, outcome, hint=outcome.hint)
+        return ChangeResult(
+            ChangeStatus(outcome.state.value), message, outcome, hint=_with_way_back(outcome.hint, compiled, outcome)
+        )
     bad = next((status for status in statuses if status.progress in _BAD), None)
-    seconds = max((status.duration for status in statuses), default=0.0)
+    seconds = outcome.waited + max((status.duration for status in statuses), default=0.0)
     if bad is not None:
         done_for = bad.progress in (ConvergenceState.ROLLED_BACK, ConvergenceState.GONE, ConvergenceState.OVERWRITTEN)
         rolled = done_for or not any(map(_restarts, compiled.targets))
-        hint = "" if rolled else "To undo it, run docker service rollback."
-        return ChangeResult(ChangeStatus.FAILING, bad.message, outcome, seconds, bad.hint or hint)
+        hint = bad.hint or ("" if rolled or outcome.revision else "To undo it, run docker service rollback.")
+        return ChangeResult(
+            ChangeStatus.FAILING, bad.message, outcome, seconds, _with_way_back(hint, compiled, outcome)
+        )
     lost = next((status for status in statuses if status.progress is ConvergenceState.LOST), None)
     if lost is not None:
         message = f"{name} {done_text(compiled)}. {lost.message}"
@@ -81,12 +87,22 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     took = f" in {_seconds(seconds)}" if statuses and (compiled.writes or not compiled.unchanged) else ""
     completed = sum(standing.completed for standing in statuses)
     took += f"; {plural(completed, 'task')} completed" if completed else ""
-    took += "".join(f"; {standing.note}" for standing in statuses if standing.note)
+    if not isinstance(compiled.request, StackStop):  # it makes sure that no node can run a global service
+        took += "".join(f"; {standing.note}" for standing in statuses if standing.note)
+    took += f" (revision {compiled.stack.number})" if compiled.stack and outcome.revision else ""
     if missing := [effect.name for effect in compiled.effects if effect.missing]:
         rest = listing([subject_name for subject_name in compiled.request.subjects if subject_name not in missing])
         message = f"{rest} {done_text(compiled)}; " if rest else ""
         return ChangeResult(ChangeStatus.DONE, f"{message}{listing(missing)} did not exist", outcome, seconds)
     return ChangeResult(ChangeStatus.DONE, f"{name} {done_text(compiled)}{took}", outcome, seconds)
+
+
+def _with_way_back(hint: str, compiled: Compiled, outcome: Outcome) -> str:
+    """Adds the command that restores a stack to the hint of a change that failed."""
+    if compiled.stack is None or not compiled.stack.undo or not outcome.revision:
+        return hint
+    command = command_line("dnet-tui rollback", compiled.stack.name, str(compiled.stack.undo))
+    return f"{hint.rstrip('.')}{'. ' if hint else ''}To go back, run {command}."
 
 
 def _restarts(target: SpecChange) -> bool:
@@ -96,7 +112,7 @@ def _restarts(target: SpecChange) -> bool:
 
 def target_label(request: Request) -> str:
     """Returns the kind and names of the objects that a docker command changes, such as ``service web``."""
-    return f"{verb_of(request).words[0]} {listing(request.subjects)}".strip()
+    return f"{verb_of(request).words[0] if request.is_docker else 'stack'} {listing(request.subjects)}".strip()
 
 
 def _seconds(seconds: float) -> str:

@@ -46,6 +46,8 @@ _ALREADY = "Done. It was already in that state."
 
 Pull = Callable[[ApiCall], Awaitable[Json]]
 """Sends an image pull request, whose response is streamed."""
+BeforeWrite = Callable[[ApiCall, Outcome], Awaitable[str]]
+"""Called with each request and the outcome so far. Returns when the request may be sent, or why it must not be."""
 
 
 async def _nothing() -> None:
@@ -63,6 +65,7 @@ async def send(
     entry: JournalEntry | None = None,
     pull: Pull | None = None,
     observer: WriteRecorder | None = None,
+    before_write: BeforeWrite | None = None,
 ) -> Outcome:
     """Sends the API requests of a docker command in order. Failures are reported in the returned outcome.
 
@@ -74,7 +77,7 @@ async def send(
     Raises ``ReadOnly`` in read-only mode, or ``OSError`` if the journal cannot be written. In both cases nothing was
     sent.
     """
-    sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer)
+    sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer, before_write)
     if not compiled.writes:
         return await sender.send()
     if journal is None or entry is None:
@@ -155,6 +158,7 @@ class _Sender:
     _clock: Clock
     _pull: Pull | None
     _observer: WriteRecorder | None
+    _before_write: BeforeWrite | None
     _done: list[ApiCall] = field(default_factory=list)
     _responses: list[Json] = field(default_factory=list)
     _errors: list[BackendError] = field(default_factory=list)
@@ -182,6 +186,8 @@ class _Sender:
 
     async def _send_all(self) -> Outcome:
         for number, step in enumerate(self._compiled.writes):
+            if self._before_write and (reason := await self._before_write(step, self._outcome(OutcomeState.DONE, ""))):
+                return self._outcome(OutcomeState.REFUSED, reason)
             ended = await self._observed(number, self._with_new_ids(step), self._compiled.target_of(step))
             if ended is not None:
                 return ended

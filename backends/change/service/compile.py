@@ -234,6 +234,16 @@ def _headers(auth: str) -> dict[str, str] | None:
     return {"X-Registry-Auth": auth} if auth else None
 
 
+async def auth_headers(image: str, options: OptionSet, env: CommandEnvironment) -> dict[str, str] | None:
+    """Returns the header with the registry credentials for ``image``, if ``--with-registry-auth`` is given."""
+    return _headers(await _auth(image, options, env))
+
+
+def platforms_of(distribution: Spec) -> list[Spec]:
+    """Returns ``Placement.Platforms`` for an image, given the registry's description of it."""
+    return [_platform(platform) for platform in distribution.get("Platforms") or ()]
+
+
 async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, auth: str) -> None:
     """Writes the image's tag, digest and platforms to the spec.
 
@@ -255,8 +265,7 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
     digest = nested(distribution, "Descriptor", "digest")
     if digest:
         build.container["Image"] = with_digest(image, str(digest))
-    platforms = [_platform(platform) for platform in distribution.get("Platforms") or ()]
-    if platforms:
+    if platforms := platforms_of(distribution):
         ensure_dict(build.task, "Placement")["Platforms"] = platforms
 
 

@@ -6,11 +6,12 @@ are queued for later, and the CLI gets a simulated success response.
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import json
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import parse_qsl
@@ -20,17 +21,22 @@ from backends.api import Json
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
+from backends.change.cli.image_reference import with_tag
 from backends.change.existing import network_differences
 from backends.change.request import render
+from backends.change.service.changes import changes
 from backends.change.service.check import taken_ports
 from backends.change.spec import Spec, as_object, nested
-from backends.change.stack.compose_file import ComposeFile, blame_missing_variables, locate_cli_error, variable_warnings
-from backends.change.stack.last_deploy import deploy_record, load_deploy, save_deploy
+from backends.change.stack.compose_file import blame_missing_variables, locate_cli_error, variable_warnings
+from backends.change.stack.history import declared_by, plan_revision
+from backends.change.stack.last_deploy import LastDeploy, deploy_record, load_deploy, save_deploy
 from backends.change.stack.limits import check_referenced_files, checked_file
 from backends.change.stack.reconcile import reconciled_spec
 from backends.change.stack.relay import CliRequest, docker_cli, run_docker
 from backends.change.stack.requests import StackDeploy, StackRemove
-from backends.change.steps import Lookup, Recorder, filters, query, segment
+from backends.change.stack.revisions import StackState, read_stack
+from backends.change.stack.stopping import is_job
+from backends.change.steps import Lookup, Recorder, filters, image_segments, query, segment
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
 from backends.redaction import redacted_text
@@ -40,13 +46,22 @@ from backends.state.wording import listing
 _ORDER = ("DELETE", "networks", "secrets", "configs", "services")
 #: CLI output lines that are irrelevant here.
 _IGNORED_LINES = ("Since --detach=false was not specified", "In a future release, --detach=false")
+_REGISTRY_CONCURRENCY = 8
+#: The variables that the CLI needs when it reads a file without variables: for its settings and credential helpers.
+_CLI_VARIABLES = re.compile(
+    r"PATH|HOME|LANG|DISPLAY|(?:DOCKER|XDG|DBUS|GPG|GNUPG|PASSWORD_STORE|AWS|CLOUDSDK|GOOGLE|AZURE).*|(?i:\w+_proxy)"
+)
 _NO_CLI = (
     "Stacks need the docker CLI on this machine to read the compose file",
     "install docker-ce-cli, or docker-cli; the engine is not needed here",
 )
 
 
-class _CliResponder:
+Locate = Callable[[str], FlagError]
+"""Converts an error message of the docker CLI or the engine to an error at its place in the Compose files."""
+
+
+class CliResponder:
     """A stand-in engine that finds out what ``docker stack deploy`` would change.
 
     The docker CLI sends its requests here. GET requests are forwarded to the real engine. All others are only recorded.
@@ -61,10 +76,43 @@ class _CliResponder:
         self._networks: dict[str, Spec] = {}
         self.kept_networks: dict[str, list[str]] = {}
         """Maps the name of each existing stack network to its differences from the compose file."""
+        self._kept: set[str] = set()
+        self._digests: dict[str, asyncio.Task[Json]] = {}
+        self._registry_slots = asyncio.Semaphore(_REGISTRY_CONCURRENCY)
+
+    def digest(self, path: str, headers: Mapping[str, str]) -> asyncio.Task[Json]:
+        """Starts a registry lookup, unless it has been made. The CLI would repeat it for each service."""
+
+        async def look_up() -> Json:
+            async with self._registry_slots:
+                response: Json = await self._recorder.fetch(path, headers)
+                return response
+
+        if path not in self._digests:
+            self._digests[path] = asyncio.create_task(look_up())
+        return self._digests[path]
+
+    async def close(self) -> None:
+        for task in self._digests.values():
+            task.cancel()
+        await asyncio.gather(*self._digests.values(), return_exceptions=True)
+
+    def keep(self, names: Collection[str]) -> None:
+        """Exempts these services from pruning, and from the warning that they are not in the file."""
+        self._kept = {id for id, service in self.services.items() if service["Spec"]["Name"] in names}
+        self.writes = [call for call in self.writes if call.path.removeprefix("/services/") not in self._kept]
+
+    @property
+    def not_in_file(self) -> list[str]:
+        """Names of the stack's services that the deploy neither updates nor removes."""
+        known = self._kept | {call.path.split("/")[2] for call in self.writes if call.path.startswith("/services/")}
+        return sorted(service["Spec"]["Name"] for id, service in self.services.items() if id not in known)
 
     async def __call__(self, call: CliRequest) -> Json:
         path, _, _ = call.path.partition("?")
         collection, _, rest = path.removeprefix("/").partition("/")
+        if call.method == "GET" and collection == "distribution":
+            return await self.digest(call.path, call.headers)
         if call.method == "GET":
             response = await self._recorder.fetch(call.path, call.headers)
             if path == "/services":
@@ -112,42 +160,67 @@ def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, .
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
     """Unchanged services are skipped. Jobs are the exception: they run again even if they are unchanged."""
-    cli, paths = docker_cli(env), compose_paths(request, env)
-    if not cli:
-        raise refuse(_NO_CLI[0], "", _NO_CLI[1])
+    paths = compose_paths(request, env)
     stdin = env.read_input() if "-" in paths else b""
     contents = ((path, stdin if path == "-" else env.file(path, "compose-file")) for path in paths)
     files = [checked_file(path, content, env.environ) for path, content in contents]
     for file in files:
         check_referenced_files(file, os.path.dirname(env.absolute(paths[0])))
-    options = request.options
+
+    def locate(message: str) -> FlagError:
+        return _redacted(blame_missing_variables(locate_cli_error(message, files, env.environ), env.environ))
+
+    responder = await intercept(request, recorder, env, paths, stdin, locate)
+    recorder.warnings += [text for file in files for text in variable_warnings(file, env.environ)]
+    try:
+        state = await read_stack(recorder.engine, request.name)
+    except ApiError as error:  # a proxy may forbid listing configs, which docker does not need
+        recorder.warnings.append(f"No revision is recorded: {error}")
+        state = None
+    await record_writes(request, responder, recorder, env, locate, state)
+    if state is not None and (state.revisions or any(not step.reads for step in recorder.steps)):
+        specs = (call.body for call in responder.writes if call.path.startswith("/services/") and call.body)
+        plan_revision(recorder, state, "docker stack deploy", state.data.depends_on, declared_by(map(as_object, specs)))
+
+
+async def intercept(
+    request: StackDeploy,
+    recorder: Recorder,
+    env: CommandEnvironment,
+    paths: Sequence[str],
+    stdin: bytes,
+    locate: Locate,
+    images: Collection[str] = (),
+) -> CliResponder:
+    """Runs ``docker stack deploy`` on the files, and returns the requests that it would send. Raises ``BadCommand``.
+
+    The CLI looks up one image at a time. Those in ``images`` are looked up concurrently in advance.
+    """
+    cli, options = docker_cli(env), request.options
+    if not cli:
+        raise refuse(_NO_CLI[0], "", _NO_CLI[1])
     args = ["stack", "deploy", *(f"--compose-file={types.STRINGS.show([path])}" for path in paths)]
     args += [f"--{name}" for name in ("prune", "with-registry-auth") if options.flag(name)]
     args += [f"--resolve-image={options.text('resolve-image')}"] if "resolve-image" in options else []
-    responder = _CliResponder(recorder)
+    if not request.is_docker:
+        env = replace(env, environ={name: text for name, text in env.environ.items() if _CLI_VARIABLES.fullmatch(name)})
+    responder = CliResponder(recorder)
+    if options.text("resolve-image", "always") == "always" and not options.flag("with-registry-auth"):
+        for image in sorted(images):
+            responder.digest(f"/distribution/{image_segments(with_tag(image))}/json", {})
     try:
         result = await run_docker(cli, [*args, "--", request.name], responder, env, recorder.api_version, stdin)
     except OSError as error:
         raise refuse(f"The docker CLI cannot be run: {error.strerror or error}", "", cli) from error
+    finally:
+        await responder.close()
     # The CLI wraps long messages and ends each with a blank line.
     lines = "\n".join(line for line in result.stderr.splitlines() if not line.startswith(_IGNORED_LINES))
     cli_messages = [text for text in dict.fromkeys(" ".join(t.split()) for t in re.split(r"\n\s*\n", lines)) if text]
     if result.code:
-        message = " ".join(cli_messages) or f"docker exited with code {result.code}"
-        failure = locate_cli_error(message, files, env.environ)
-        raise BadCommand(_redacted(blame_missing_variables(failure, env.environ)))
+        raise BadCommand(locate(" ".join(cli_messages) or f"docker exited with code {result.code}"))
     recorder.warnings += [redacted_text(line) for line in cli_messages]
-    recorder.warnings += [text for file in files for text in variable_warnings(file, env.environ)]
-    for name, differences in sorted(responder.kept_networks.items()):
-        if differences:
-            recorder.ignored.append(f"network {name}")
-            recorder.warnings.append(
-                f"The existing network {name} keeps its settings: it has {', '.join(differences)}. To apply the file, "
-                "it must be recreated: give it a new name, or remove the stack and deploy again."
-            )
-    await _record_writes(request, responder, recorder, env, files)
-    if all(step.reads for step in recorder.steps):
-        recorder.warnings = [text for text in recorder.warnings if not is_digest_warning(text)]
+    return responder
 
 
 def is_digest_warning(text: str) -> bool:
@@ -155,16 +228,24 @@ def is_digest_warning(text: str) -> bool:
     return "could not be accessed on a registry" in text
 
 
-async def _record_writes(
+async def record_writes(
     request: StackDeploy,
-    responder: _CliResponder,
+    responder: CliResponder,
     recorder: Recorder,
     env: CommandEnvironment,
-    files: Sequence[ComposeFile],
+    locate: Locate,
+    state: StackState | None,
 ) -> None:
     """Queues in ``recorder`` the API writes that ``docker stack deploy`` sent to the fake engine ``responder``."""
-    swarm = await swarm_id(recorder)
-    last = load_deploy(env.state, swarm, request.name)
+    for name, differences in sorted(responder.kept_networks.items()):
+        if differences:
+            recorder.ignored.append(f"network {name}")
+            recorder.warnings.append(
+                f"The existing network {name} keeps its settings: it has {', '.join(differences)}. To apply the file, "
+                "it must be recreated: give it a new name, or remove the stack and deploy again."
+            )
+    recorded = state if state is not None and state.revisions else None
+    last = LastDeploy() if recorded else load_deploy(env.state, await swarm_id(recorder), request.name)
     listed = await recorder.list("/networks")
     networks = await _network_ids(recorder, listed, responder.writes)
 
@@ -174,9 +255,7 @@ async def _record_writes(
         "networks": {network["Name"] for network in listed},
         "services": {spec["Name"] for spec in services.values()},
     }
-    written = {call.path.split("/")[2] for call in responder.writes if call.path.startswith("/services/")}
-    not_in_file = sorted(service["Spec"]["Name"] for id, service in responder.services.items() if id not in written)
-    if not_in_file:
+    if not_in_file := responder.not_in_file:
         recorder.warnings.append(f"Not in the file: {listing(not_in_file)}. --prune removes such services.")
 
     def write_order(call: CliRequest) -> tuple[int, str]:
@@ -195,7 +274,7 @@ async def _record_writes(
             makes = placeholder_id(call) if rest == "create" else ""
             services.pop(rest, None)
             if makes and kind == "service":
-                _check_ports(request, body, services, files)
+                _check_ports(request, body, services, locate)
                 services[makes] = body
             recorder.write(call.method, call.path, body or None, call.headers, id_placeholder=makes)
             continue
@@ -216,10 +295,10 @@ async def _record_writes(
                 text = (
                     text or f"{kind} {name}{' already exists with different content' if changed else f': {objection}'}"
                 )
-                located = locate_cli_error(text, files)
+                located = locate(text)
                 suggestion = located.suggestion or ("" if kind == "service" else "give it a new name in the file")
-                raise BadCommand(_redacted(replace(located, suggestion=suggestion)))
-        write = after != before or _is_job(before)
+                raise BadCommand(replace(located, suggestion=suggestion))
+        write = after != before or is_job(before)
         if kind == "service" and not write and _has_credentials(call):
             # Stored credentials cannot be read, and missing ones may be why the service is not running.
             write = not await _is_running(recorder, id)
@@ -230,6 +309,8 @@ async def _record_writes(
             services |= {id: after} if kind == "service" else {}
             extra_params = {key: value for key, value in parse_qsl(params) if key != "version"}
             by_hand = last.manual_changes(name, before, after) if kind == "service" else frozenset()
+            if recorded is not None and kind == "service":
+                by_hand = recorded.manual_changes(name) & {change.path for change in changes(before, after)}
             recorder.update(kind, existing or {}, after, name, extra_params, call.headers, by_hand)
     if without_credentials:
         recorder.warnings.append(
@@ -237,10 +318,8 @@ async def _record_writes(
             "so the stored registry credentials are not updated. "
             "To update them, run docker service update --with-registry-auth."
         )
-
-
-def _is_job(spec: Spec) -> bool:
-    return any(mode.endswith("Job") for mode in as_object(spec.get("Mode")))
+    if all(step.reads for step in recorder.steps):
+        recorder.warnings = [text for text in recorder.warnings if not is_digest_warning(text)]
 
 
 def _has_credentials(call: CliRequest) -> bool:
@@ -283,14 +362,14 @@ async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Seque
     return ids
 
 
-def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec], files: Sequence[ComposeFile]) -> None:
+def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec], locate: Locate) -> None:
     """Rejects a new service whose published port is in use.
 
     The engine would reject it too, but only after the stack's other objects had been created.
     """
     name = str(body["Name"]).removeprefix(f"{request.name}_")
     errors = [
-        replace(locate_cli_error(f"service {name}: {conflict.message}", files), suggestion=conflict.suggestion)
+        replace(locate(f"service {name}: {conflict.message}"), suggestion=conflict.suggestion)
         for conflict in taken_ports(body, services)
     ]
     if errors:
@@ -345,9 +424,10 @@ async def remember_deploy(request: StackDeploy | StackRemove, engine: Lookup, en
             return
         listed = await recorder.list(f"/services{query(filters=_of_stack(request.name))}")
         specs = {service["Spec"]["Name"]: service["Spec"] for service in listed}
-        paths = [types.STRINGS.show([path]) for path in compose_paths(request, env)]
-        options = request.options.with_values(request.flags, "compose-file", paths)
-        save_deploy(env.state, swarm, request.name, deploy_record(render(replace(request, options=options)), specs))
+        if request.is_docker:  # the paths of ``dnet-tui deploy`` are already absolute
+            paths = [types.STRINGS.show([path]) for path in compose_paths(request, env)]
+            request = replace(request, options=request.options.with_values(request.flags, "compose-file", paths))
+        save_deploy(env.state, swarm, request.name, deploy_record(render(request), specs))
 
 
 def _of_stack(name: str) -> str:

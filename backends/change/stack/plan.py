@@ -8,7 +8,7 @@ from dataclasses import replace
 from backends.change.effects import Action
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
-from backends.change.request import Request, RequestSequence
+from backends.change.request import Request, RequestSequence, SingleTargetRequest
 from backends.change.service.changes import changed_values, changes, path_label, reordered_values
 from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
@@ -17,16 +17,24 @@ from backends.change.service.requests import ServiceRemove, ServiceRollback
 from backends.change.spec import as_object
 from backends.change.stack.compile import is_digest_warning
 from backends.change.stack.requests import StackDeploy, StackRemove
+from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Service, Snapshot
 from backends.state.wording import listing, plural
 
 
 def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    title = f"Deploy {request.name}"
+    title = f"Deploy {request.name}".strip()
     if compiled is None:
         file = listing(request.options.values("compose-file"))
-        return PlanSummary(title, (f"Compares {request.name} with {file}, and shows what would change.",))
+        text = f"Compares {request.name or 'the stack'} with {file or 'its files'}, and shows what would change."
+        return PlanSummary(title, (text,))
+    return summary(title, request, snapshot, compiled, deployed(request, compiled))
+
+
+def summary(title: str, request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled, idle: str) -> PlanSummary:
+    """Describes what a command does to each service of a stack. ``idle`` is the result if it changes none."""
+    stack = compiled.stack or StackChange(request.name)
     outcomes = tuple(_outcomes(request, snapshot, compiled))
     undone = {service.id for service in snapshot.services.values() if service.is_rolled_back}
     lost = [
@@ -34,11 +42,8 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         for t in compiled.targets
         for path in sorted(t.manual_changes)
     ]
-    drift = (
-        f"Overwrites {plural(len(lost), 'value')} that changed in the swarm "
-        f"since the last deploy from this machine: {listing(lost)}."
-    )
-    cautions = [drift] if lost else []
+    drift = f"Overwrites {plural(len(lost), 'value')} that changed in the swarm since the last deploy: {listing(lost)}."
+    cautions = [*stack.cautions, *([drift] if lost else [])]
     specs = [as_object(step.body) for step in compiled.writes if step.path == "/services/create"]
     specs += [as_object(t.after) for t in compiled.targets if t.kind == "service"]
     cautions += [text for spec in specs for text in ignored_settings(spec, checked_service(spec).service, snapshot)]
@@ -48,9 +53,27 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     updated = [f"{t.kind} {t.name}" for t in compiled.targets if t.kind != "service"]
     facts = [("creates", listing(created, 8))] if created else []
     facts += [("labels", listing(updated, 8))] if updated else []
+    waits = [f"{_name(step)} for {listing(step.waits_for)}" for step in compiled.writes if step.waits_for]
+    facts += [("waits", f"{'; '.join(waits)}; a failure stops there")] if waits else []
+    facts += stack.facts
+    if request.options.flag("rollback-on-failure"):
+        facts.append(
+            (
+                "on failure",
+                f"rolls back to revision {stack.undo}" if stack.undo else "stops; there is no revision to roll back to",
+            )
+        )
     counts = {fate: [outcome for outcome in outcomes if outcome.action is fate] for fate in DeployAction}
     if not compiled.writes:
-        return PlanSummary(title, (f"{request.name} {deployed(request, compiled)}.",), services=outcomes)
+        return PlanSummary(
+            title,
+            (f"{request.name} {idle}.",),
+            cautions=stack.cautions,
+            facts=stack.facts,
+            services=outcomes,
+            file_notes=stack.notes,
+            variables=stack.variables,
+        )
     totals = ", ".join(f"{len(group)} {fate}" for fate, group in counts.items() if group)
     stops = sum(outcome.stops for outcome in outcomes)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
@@ -67,6 +90,8 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         facts=tuple(facts),
         services=outcomes,
         footnotes=tuple(dict.fromkeys(filter(is_digest_warning, compiled.warnings))),
+        file_notes=stack.notes,
+        variables=stack.variables,
     )
 
 
@@ -80,7 +105,7 @@ def deployed(request: StackDeploy, compiled: Compiled) -> str:
     return f"is unchanged: a deploy does not update the settings of the existing {names}"
 
 
-def _outcomes(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceChange]:
+def _outcomes(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceChange]:
     """Yields what a deploy does to each service of the stack: remove, change, create or leave unchanged."""
     remaining = {s.id: s for s in snapshot.services.values() if s.stack == request.name}
     for step in compiled.writes:
@@ -120,8 +145,12 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     )
 
 
+def _name(step: ApiCall) -> str:
+    return str(as_object(step.body).get("Name", ""))
+
+
 def _object_name(step: ApiCall) -> str:
-    return f"{step.path.split('/')[1].removesuffix('s')} {as_object(step.body).get('Name', '')}"
+    return f"{step.path.split('/')[1].removesuffix('s')} {_name(step)}"
 
 
 def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) -> Undo:

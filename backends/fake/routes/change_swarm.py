@@ -109,6 +109,7 @@ def _register_routes(kind: str) -> None:
             created["Spec"]["Data"] = spec.get("Data", "")
         else:
             created = add_secret(api.world, name, labels=spec.get("Labels"))
+            api.world.secret_data[created["ID"]] = spec.get("Data", "")
         api.world.emit_swarm(kind, "create", created["ID"], {"name": name})
         return json_response({"ID": created["ID"]}, 201)
 
@@ -117,7 +118,7 @@ def _register_routes(kind: str) -> None:
         """Updates the labels of a config or secret; its data cannot be changed."""
         stored, spec = api.world.find(kind, ref), request.json()
         data = spec.get("Data")
-        if data and kind == "config" and data != stored["Spec"].get("Data"):
+        if data and data != (stored["Spec"].get("Data") or api.world.secret_data.get(stored["ID"], data)):
             raise HttpError(400, "rpc error: code = InvalidArgument desc = only updates to Labels are allowed")
         cluster.check_version(stored, request.query.get("version", ""))
         stored["Spec"]["Labels"] = spec.get("Labels") or {}

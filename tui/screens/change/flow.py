@@ -335,7 +335,7 @@ class ChangeFlow:
             if on_done is not None:
                 on_done(outcome)
                 on_done = None  # with several changes, only the first calls back
-            if change.then:
+            if change.then and not outcome.continues:
                 ui.change(change.then, targets=(), typed=change.then)
 
         def on_followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
@@ -379,7 +379,8 @@ class ChangeFlow:
                     prepared, on_status, override=plan.fatal, wait_forever=True, on_accepted=on_accepted
                 )
                 waiting.cancel()
-                self._report(end, change)
+                # A form is closed once the first requests are accepted, so later failures cannot be shown in it.
+                self._report(end, replace(change, on=ChangeCallbacks()) if sent.accepted else change)
                 if end.ok and change.on.ended is not None:
                     change.on.ended()
                 if end.outcome.unanswered_call is not None:

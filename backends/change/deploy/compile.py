@@ -1,0 +1,92 @@
+"""Plans ``dnet-tui deploy``: loads a Compose project, and lets the docker CLI turn it into API requests."""
+
+from __future__ import annotations
+
+import base64
+from dataclasses import replace
+from functools import partial
+from itertools import pairwise
+
+from backends import folders
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import FilePosition, FlagError
+from backends.change.compose.load import load_project
+from backends.change.compose.project import Project
+from backends.change.compose.translate import translate
+from backends.change.deploy.requests import ComposeDeploy
+from backends.change.deploy.rotation import Rotation
+from backends.change.spec import as_object
+from backends.change.stack.compile import intercept, record_writes
+from backends.change.stack.compose_file import locate_cli_error
+from backends.change.stack.history import plan_revision
+from backends.change.stack.order import COMPLETED, HEALTHY, in_dependency_order
+from backends.change.stack.revisions import list_objects, read_stack
+from backends.change.steps import Recorder
+from backends.redaction import redacted_text
+from backends.state.wording import listing
+
+
+async def load(request: ComposeDeploy, env: CommandEnvironment) -> ComposeDeploy:
+    """Returns the request with its project loaded, its stack named and its paths absolute."""
+    options = request.options
+    files, env_files = options.values("compose-file"), options.values("env-file")
+    project = await load_project(files, env_files, options.values("profile"), request.name, env)
+    options = options.with_values(request.flags, "compose-file", project.files)
+    absolute = (env.absolute(folders.expand(path, env.environ)) for path in env_files)
+    options = options.with_values(request.flags, "env-file", absolute)
+    return replace(request, name=project.name, options=options, project=project)
+
+
+async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
+    request = request if request.project is not None else await load(request, env)
+    project = request.project
+    assert project is not None
+    file, locate = translate(project, env), partial(_located, project)
+    services = as_object(project.model.get("services"))
+    images = {str(service.get("image")) for service in services.values()}
+    responder = await intercept(request, recorder, env, ("-",), file.text.encode(), locate, images)
+    for call in responder.writes:
+        content = file.contents.get((call.path.split("/")[1], str(as_object(call.body).get("Name"))))
+        if content is not None:
+            as_object(call.body)["Data"] = base64.b64encode(content).decode()
+    state = await read_stack(recorder.engine, request.name)
+    rotation = Rotation(recorder, state, keeps_manual=not request.options.flag("reset-rotated"))
+    responder.writes = await rotation.rewrite(responder.writes)
+    # As with docker compose, a service whose profile is not active is left alone.
+    responder.keep({f"{request.name}_{name}" for name in project.inactive})
+    await record_writes(request, responder, recorder, env, locate, state)
+    recorder.steps = in_dependency_order(recorder.steps, file.depends_on, (HEALTHY, COMPLETED))
+    kept = plan_revision(recorder, state, "deploy", file.depends_on, rotation.declared)
+    assert recorder.stack is not None
+    facts = [*rotation.facts, *recorder.stack.facts]
+    if recorder.stack.number and (old := rotation.unneeded(kept, await list_objects(recorder.engine, "services"))):
+        recorder.housekeeping += old
+        names = [f"{effect.kind} {effect.name}" for step in old for effect in step.effects]
+        facts.append(("removes", f"{listing(names, len(names))}, which no kept revision needs"))
+    recorder.warnings += project.warnings
+    notes = (*project.notes, *file.notes)
+
+    def locate_key(service: str, *keys: str | int) -> FilePosition | None:
+        return project.locate("services", service.removeprefix(f"{project.name}_"), *keys)
+
+    recorder.stack = replace(
+        recorder.stack,
+        facts=tuple(facts),
+        cautions=(*rotation.cautions, *(f"{note.text}." for note in notes if note.serious)),
+        notes=tuple(note for note in notes if not note.serious),
+        variables=project.variables,
+        locate=locate_key,
+    )
+
+
+def _located(project: Project, message: str) -> FlagError:
+    """Converts an error message of the docker CLI or the engine to an error at its place in the user's files."""
+    error = locate_cli_error(message, ())
+    words = [word.strip('":,') for word in error.message.split()]
+    path: tuple[str, ...] = ()
+    for kind, name in pairwise(words):
+        for key, entry in as_object(project.model.get(f"{kind}s")).items():
+            if not path and name in (key, f"{project.name}_{key}", as_object(entry).get("name")):
+                path = (f"{kind}s", key)
+    path = path or next((tuple(word.split(".")) for word in words if word.partition(".")[0] in project.model), ())
+    return replace(error, message=redacted_text(error.message), file=project.locate(*path) if path else None)

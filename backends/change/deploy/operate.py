@@ -1,0 +1,114 @@
+"""Plans the commands that stop, start or restart a stack's services, or update their images."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+from collections.abc import Callable
+
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import did_you_mean, refuse
+from backends.change.deploy.requests import StackImageUpdate, StackRestart, StackStart, StackStop
+from backends.change.service.compile import auth_headers, platforms_of
+from backends.change.spec import Spec, as_object, ensure_dict, nested, replicas
+from backends.change.stack.history import plan_revision, without_revision
+from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
+from backends.change.stack.reconcile import IMAGE_LABEL
+from backends.change.stack.revisions import StackState, read_stack
+from backends.change.stack.stopping import is_job, started, stopped
+from backends.change.steps import Recorder, image_segments
+from backends.errors import BackendError
+from backends.state.wording import listing
+
+#: Registry timeout in seconds, and the number of concurrent requests.
+_TIMEOUT, _CONCURRENCY = 20.0, 6
+
+
+async def _read(recorder: Recorder, stack: str) -> StackState:
+    state = await read_stack(recorder.engine, stack)
+    if not state.services:
+        raise refuse(f"No services found in stack: {stack}", "STACK", "use the name of a stack")
+    recorder.stack = without_revision(state)
+    return state
+
+
+def _update_all(recorder: Recorder, state: StackState, change: Callable[[Spec], Spec]) -> None:
+    """Jobs are left out, because any update would run them again."""
+    for name, service in sorted(state.services.items()):
+        if not is_job(service["Spec"]) and (after := change(service["Spec"])) != service["Spec"]:
+            recorder.update("service", service, after, name)
+
+
+async def stop(request: StackStop, recorder: Recorder, env: CommandEnvironment) -> None:
+    state = await _read(recorder, request.name)
+    _update_all(recorder, state, stopped)
+    recorder.steps = in_dependency_order(recorder.steps, inverted(state.data.depends_on), (STARTED, HEALTHY))
+
+
+async def start(request: StackStart, recorder: Recorder, env: CommandEnvironment) -> None:
+    state = await _read(recorder, request.name)
+    _update_all(recorder, state, started)
+    recorder.steps = in_dependency_order(recorder.steps, state.data.depends_on, (HEALTHY,))
+
+
+async def restart(request: StackRestart, recorder: Recorder, env: CommandEnvironment) -> None:
+    state = await _read(recorder, request.name)
+    _update_all(recorder, state, _forced)
+    recorder.steps = in_dependency_order(recorder.steps, state.data.depends_on, (STARTED, HEALTHY))
+
+
+def _forced(spec: Spec) -> Spec:
+    if replicas(spec) == 0 or stopped(spec) is spec:
+        return spec
+    task = spec["TaskTemplate"]
+    return {**spec, "TaskTemplate": {**task, "ForceUpdate": int(task.get("ForceUpdate") or 0) + 1}}
+
+
+async def update_images(request: StackImageUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
+    """Pins each service to the digest that its tag has now."""
+    state = await _read(recorder, request.name)
+    names = [name if name in state.services else f"{request.name}_{name}" for name in request.services]
+    for typed, name in zip(request.services, names, strict=True):
+        if name not in state.services:
+            raise refuse(f"{request.name} has no service {typed}", "SERVICE", did_you_mean(name, state.services))
+    tags = {name: _image(state.services[name]["Spec"]).partition("@")[0] for name in sorted(names or state.services)}
+    # An image that the file pins by digest has no tag to follow, or must not follow it.
+    pinned = [name for name, tag in tags.items() if _is_pinned(state.services[name]["Spec"], tag)]
+    recorder.warnings += [f"Pinned to a digest, and not updated: {listing(pinned)}."] if pinned else []
+    tags = {name: tag for name, tag in tags.items() if name not in pinned}
+    gate = asyncio.Semaphore(_CONCURRENCY)
+
+    async def look_up(tag: str) -> tuple[str, Spec | BackendError]:
+        async with gate:
+            try:
+                headers = {"X-Registry-Auth": await asyncio.to_thread(env.credentials, tag)}
+                return tag, await recorder.get(f"/distribution/{image_segments(tag)}/json", headers, _TIMEOUT)
+            except BackendError as error:
+                return tag, error
+
+    found = dict(await asyncio.gather(*map(look_up, sorted({*tags.values()}))))
+    failures = {tag: error for tag, error in found.items() if isinstance(error, BackendError)}
+    for tag, error in failures.items():
+        if names or len(failures) == len(found):
+            raise refuse(f"The registry could not be queried for {tag}: {error}", "SERVICE" if names else "STACK")
+        recorder.warnings.append(f"{tag} is not updated, because its registry could not be queried: {error}")
+    for name, tag in tags.items():
+        service, manifest = state.services[name], as_object(found[tag])
+        digest = nested(manifest, "Descriptor", "digest")
+        if digest and f"{tag}@{digest}" != _image(service["Spec"]):
+            after = copy.deepcopy(service["Spec"])
+            after["TaskTemplate"]["ContainerSpec"]["Image"] = f"{tag}@{digest}"
+            ensure_dict(after["TaskTemplate"], "Placement")["Platforms"] = platforms_of(manifest)
+            recorder.update("service", service, after, name, None, await auth_headers(tag, request.options, env))
+    if any(not step.reads for step in recorder.steps):
+        recorder.steps = in_dependency_order(recorder.steps, state.data.depends_on, (HEALTHY, COMPLETED))
+        plan_revision(recorder, state, "image update", state.data.depends_on, state.data.declared)
+
+
+def _image(spec: Spec) -> str:
+    return str(nested(spec, "TaskTemplate", "ContainerSpec", "Image") or "")
+
+
+def _is_pinned(spec: Spec, tag: str) -> bool:
+    has_tag = ":" in tag.rpartition("/")[2]
+    return "@" in str(nested(spec, "Labels", IMAGE_LABEL)) or ("@" in _image(spec) and not has_tag)

@@ -1,0 +1,221 @@
+"""Checks, before a deploy writes anything, what the engine would find only when it starts the tasks.
+
+A deploy is refused only if a service is certain not to run. Anything less is a warning.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import chain
+
+from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.cli.image_reference import with_tag
+from backends.change.deploy.probes import Need, NodeAnswers, RegistryAnswer, ask_nodes, ask_registry
+from backends.change.diagnostic import Diagnostic, Severity, error, format_diagnostic, warning
+from backends.change.predict.inspector import Inspector
+from backends.change.service.check import checked_service
+from backends.change.service.parts import CONTAINER
+from backends.change.spec import Spec, as_object, nested
+from backends.change.steps import Compiled
+from backends.model import STACK_LABEL, Node, Service, Snapshot
+from backends.quoting import command_line
+from backends.state.placement import Placement, placement
+from backends.state.wording import listing, short_image, size
+
+#: A problem, and the path of its key below the service's entry in the Compose file.
+_Located = tuple[Diagnostic, tuple[str | int, ...]]
+#: The scheduler's tests whose failure does not rule a node out for good.
+_PASSING = ("up", "availability", "plugins")
+
+
+@dataclass(frozen=True, slots=True)
+class _Candidate:
+    """A service that the deploy creates or changes."""
+
+    spec: Spec
+    before: Spec | None
+    where: Placement
+    """Where its tasks could run if the nodes had no other tasks."""
+
+    @property
+    def service(self) -> Service:
+        return self.where.service
+
+    @property
+    def image(self) -> str:
+        return str(nested(self.spec, *CONTAINER, "Image") or "")
+
+    @property
+    def mounts(self) -> list[Spec]:
+        return list(nested(self.spec, *CONTAINER, "Mounts") or ())
+
+    @property
+    def binds(self) -> dict[str, int]:
+        """The index of the mount for each bind source, except those that differ from task to task."""
+        sources = ((mount.get("Source", ""), n) for n, mount in enumerate(self.mounts) if mount.get("Type") == "bind")
+        return {source: index for source, index in sources if "{{" not in source}
+
+
+async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Returns the deploy with added warnings. Raises ``BadCommand`` with every reason why a service cannot run."""
+    candidates = _candidates(compiled, inspector.snapshot)
+    unresolved = _unresolved(compiled.warnings)
+    needs: dict[str, set[Need]] = {}
+    for each in candidates:
+        wanted = {Need("bind", source) for source in each.binds}
+        wanted |= {Need("image", each.image)} if with_tag(each.image) in unresolved else set()
+        for node in each.where.fitting if wanted else ():
+            needs.setdefault(node.id, set()).update(wanted)
+    answers = await ask_nodes(needs, inspector)
+    # The registry has failed once, perhaps slowly. It is asked for the reason only if a node may have to pull.
+    images = sorted(
+        {n.name for id in needs for n in needs[id] if n.kind == "image" and not answers.get((id, n))},
+    )
+    sends_login = compiled.request.options.flag("with-registry-auth")
+    replies = await asyncio.gather(*(ask_registry(image, inspector.engine, sends_login) for image in images))
+    registry = dict(zip(images, replies, strict=True))
+
+    errors: list[FlagError] = []
+    warnings: list[str] = []
+    for each in candidates:
+        name = each.service.name
+        short = name.removeprefix(f"{nested(each.spec, 'Labels', STACK_LABEL)}_")
+        for problem, keys in chain(
+            _values(each), _placement(each), _mounts(each, answers), _image(each, answers, registry)
+        ):
+            position = compiled.stack.locate(name, *keys) if compiled.stack is not None else None
+            found = FlagError(f"service {short}: {problem.message}", suggestion=problem.suggestion, file=position)
+            if problem.severity is Severity.ERROR:
+                errors.append(replace(found, suggestion=f"{found.suggestion}; --skip-checks deploys anyway"))
+            else:
+                warnings.append(format_diagnostic(found))
+    if errors:
+        raise BadCommand(*errors)
+    warnings += _unchecked(needs, answers, inspector.snapshot)
+    return replace(compiled, warnings=(*compiled.warnings, *warnings))
+
+
+def _candidates(compiled: Compiled, snapshot: Snapshot) -> list[_Candidate]:
+    """Returns the created and changed services, except those that are scaled to 0."""
+    specs: list[tuple[Spec, Spec | None]] = [
+        (as_object(step.body), None) for step in compiled.writes if step.path == "/services/create"
+    ]
+    specs += [(as_object(t.after), as_object(t.before)) for t in compiled.changed if t.kind == "service"]
+    # Other tasks come and go, and this deploy may stop some, so only a node's whole capacity is a certain limit.
+    idle = Snapshot(nodes=snapshot.nodes)
+    return [
+        _Candidate(spec, before, placement(checked_service(spec).service, idle))
+        for spec, before in specs
+        if snapshot.nodes and nested(spec, "Mode", "Replicated", "Replicas") != 0
+    ]
+
+
+def _unresolved(warnings: Sequence[str]) -> set[str]:
+    """Returns the images for which the docker CLI's query to the registry has failed."""
+    parts = (text.partition(" could not be accessed on a registry") for text in warnings)
+    return {with_tag(start.rpartition(" ")[2]) for start, found, _ in parts if found}
+
+
+def _values(candidate: _Candidate) -> Iterator[_Located]:
+    """Yields the values that the engine stores, but with which no task starts."""
+    for index, mount in enumerate(candidate.mounts):
+        target = str(mount.get("Target", ""))
+        if not target.startswith(("/", "{{")) and all(node.os == "linux" for node in candidate.where.fitting):
+            yield (
+                error(f"the mount target {target} is not an absolute path", suggestion="start it with /"),
+                ("volumes", index),
+            )
+    for port in candidate.service.ports:
+        if (number := max(port.published, port.target)) > 65535:
+            yield error(f"{number} is not a port", suggestion="use 1 to 65535"), ("ports",)
+
+
+def _placement(candidate: _Candidate) -> Iterator[_Located]:
+    where, service = candidate.where, candidate.service
+    if where.fitting:
+        return
+    failures = [{t.name for t in v.tests if t.passed is False and t.name not in _PASSING} for v in where.nodes]
+    # The size of a node that is down may be out of date.
+    sizes = {"cpu", "memory", *(kind for kind, _ in service.resources.reserve_generic)}
+    if any(
+        not failed or (failed <= sizes and v.node.state != "ready")
+        for failed, v in zip(failures, where.nodes, strict=True)
+    ):
+        yield warning(f"no node can run a task now, so its tasks will wait: {where.summary}"), ("deploy",)
+    elif matching := [v.node for failed, v in zip(failures, where.nodes, strict=True) if failed <= sizes]:
+        largest = max(matching, key=lambda node: (node.memory, node.nano_cpus))
+        message = (
+            f"no eligible node is large enough for its reservations: {largest.name} has {largest.nano_cpus / 1e9:g} "
+            f"CPUs and {size(largest.memory)}"
+            if all(failed <= {"cpu", "memory"} for failed in failures if failed <= sizes)
+            else f"no eligible node has the resources that it reserves: {where.summary}"
+        )
+        yield error(message, suggestion="reserve less"), ("deploy", "resources", "reservations")
+    elif any(failed - sizes == {"platform"} for failed in failures):
+        message = f"its image is for {listing(service.platforms)}, which no eligible node runs"
+        yield error(message, suggestion="use an image for the platform of the nodes"), ("image",)
+    else:
+        label = next((remedy.command for remedy in where.remedies if "--label-add" in remedy.command), "")
+        fix = f"change them, or run {label}" if label else "change them"
+        message = f"no node meets its constraints: {where.summary}"
+        yield error(message, suggestion=fix), ("deploy", "placement", "constraints")
+
+
+def _mounts(candidate: _Candidate, answers: NodeAnswers) -> Iterator[_Located]:
+    nodes = candidate.where.fitting
+    for source, index in candidate.binds.items():
+        if not (lacking := _lacking(Need("bind", source), nodes, answers)):
+            continue
+        fix = f"create it there (for a directory: {command_line('mkdir -p', source)})"
+        if len(lacking) == len(nodes):
+            message = f"the bind source {source} does not exist on any node that may run it ({listing(lacking)})"
+            yield error(message, suggestion=f"{fix}, or use a volume or a config"), ("volumes", index)
+        else:
+            message = f"the bind source {source} does not exist on {listing(lacking)}, where its tasks would fail"
+            yield warning(message, suggestion=f"{fix}, or add a placement constraint"), ("volumes", index)
+
+
+def _image(candidate: _Candidate, answers: NodeAnswers, registry: Mapping[str, RegistryAnswer]) -> Iterator[_Located]:
+    image, nodes, name = candidate.image, candidate.where.fitting, short_image(candidate.image)
+    need, reply = Need("image", image), registry.get(image)
+    if reply in (None, RegistryAnswer.FOUND) or all(answers.get((node.id, need)) for node in nodes):
+        return
+    if reply is RegistryAnswer.NEEDS_LOGIN:
+        message = f"{name} can be pulled only with your registry login, which this deploy does not send to the nodes"
+        yield warning(message, suggestion="add --with-registry-auth"), ("image",)
+        return
+    cause, fix = {
+        RegistryAnswer.MISSING: (f"the registry has no image {name}", "correct the name or the tag, or push the image"),
+        RegistryAnswer.DENIED: (
+            f"the registry denies access to {name}, or has no such repository",
+            "correct the name, or run docker login and add --with-registry-auth",
+        ),
+    }.get(reply, (f"the registry of {name} cannot be reached", ""))
+    lacking = _lacking(need, nodes, answers)
+    # An existing service may have stored credentials, which cannot be read.
+    is_certain = reply is RegistryAnswer.MISSING or (reply is RegistryAnswer.DENIED and candidate.before is None)
+    if len(lacking) == len(nodes):
+        report = error if is_certain else warning
+        yield report(f"{cause}, and no node that may run it has the image", suggestion=fix), ("image",)
+    elif lacking:
+        yield warning(f"{cause}, and the image is not on {listing(lacking)}", suggestion=fix), ("image",)
+    elif fix:
+        yield warning(f"{cause}, so it runs only on nodes that already have the image", suggestion=fix), ("image",)
+
+
+def _lacking(need: Need, nodes: Sequence[Node], answers: NodeAnswers) -> list[str]:
+    """Returns the names of the nodes that are known not to have something."""
+    return [node.name for node in nodes if answers.get((node.id, need)) is False]
+
+
+def _unchecked(needs: Mapping[str, set[Need]], answers: NodeAnswers, snapshot: Snapshot) -> Iterator[str]:
+    """Yields one warning for each group of nodes that gave no answer about the same things."""
+    groups: dict[tuple[Need, ...], list[str]] = {}
+    for id, wanted in needs.items():
+        if unknown := tuple(sorted(need for need in wanted if (id, need) not in answers)):
+            groups.setdefault(unknown, []).append(snapshot.node_name(id))
+    for unknown, names in groups.items():
+        things = [f"image {short_image(n.name)}" if n.kind == "image" else f"bind source {n.name}" for n in unknown]
+        yield f"Not checked on {listing(sorted(names))}, which could not be queried: {listing(things)}."

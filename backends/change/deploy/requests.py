@@ -1,0 +1,127 @@
+"""dnet-tui's commands for a whole stack: arguments and flags."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import ClassVar, Self
+
+from backends.change.cli import value_types as types
+from backends.change.cli.flag_error import refuse
+from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source, detach_flag
+from backends.change.compose.project import Project
+from backends.change.request import SingleTargetRequest
+from backends.change.stack.requests import StackDeploy
+
+#: How long a service waits for its dependencies by default, in nanoseconds.
+WAIT_TIMEOUT = 30 * 60 * 10**9
+
+_DETACH = detach_flag("Exit once everything is sent, without waiting for the last services")
+_WAIT = Flag(
+    "wait-timeout",
+    types.NON_NEGATIVE_DURATION,
+    "How long a service waits for its dependencies; 0 is unlimited",
+    Section.SENDING,
+    default="30m",
+)
+_AUTH = StackDeploy.flags["with-registry-auth"]
+_ROLLBACK_ON_FAILURE = Flag("rollback-on-failure", types.BOOL, "Roll the whole stack back if this fails", Section.BASIC)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ComposeDeploy(StackDeploy):
+    syntax = "dnet-tui deploy [STACK]"
+    flags = FlagTable(
+        (
+            Flag(
+                "compose-file",
+                types.STRING,
+                'Compose file, or "-" for standard input',
+                Section.BASIC,
+                short="c",
+                repeatable=True,
+                default="compose.yaml, and its override",
+                source=Source.FILE,
+                suffixes=(".yaml", ".yml"),
+            ),
+            Flag(
+                "env-file",
+                types.STRING,
+                "File with variables for the Compose files",
+                Section.BASIC,
+                repeatable=True,
+                default=".env",
+                source=Source.FILE,
+            ),
+            Flag("profile", types.STRING, "Also deploy the services of this profile", Section.BASIC, repeatable=True),
+            StackDeploy.flags["prune"],
+            _ROLLBACK_ON_FAILURE,
+            StackDeploy.flags["resolve-image"],
+            _AUTH,
+            Flag("reset-rotated", types.BOOL, "Undo rotations of secrets and configs made by hand", Section.SENDING),
+            Flag("skip-checks", types.BOOL, "Do not check placement, images and bind mounts", Section.SENDING),
+            _WAIT,
+            _DETACH,
+        )
+    )
+    name: str = ""
+    """Empty for the name of the Compose project."""
+    project: Project | None = field(default=None, compare=False, repr=False)
+    """The loaded files. It is set while the command is planned."""
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        return (self.name,) if self.name else ()
+
+    @property
+    def subjects(self) -> tuple[str, ...]:
+        return self.arguments
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StackRollback(SingleTargetRequest):
+    syntax = "dnet-tui rollback STACK [REVISION]"
+    flags = FlagTable((_AUTH, _WAIT, _DETACH))
+    argument_fields: ClassVar[tuple[str, ...]] = ("name", "revision")
+    revision: str = ""
+    """The revision's number; empty for ``StackState.default_target``."""
+
+    @classmethod
+    def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
+        if arguments[1:] and not (arguments[1].isascii() and arguments[1].isdecimal() and len(arguments[1]) < 10):
+            raise refuse(f"{arguments[1]} is not a revision number", "REVISION", "use a number such as 3")
+        return cls(name=arguments[0], revision="".join(arguments[1:]), options=options)
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        return (self.name, self.revision) if self.revision else (self.name,)
+
+
+class StackStop(SingleTargetRequest):
+    syntax = "dnet-tui stop STACK"
+    flags = FlagTable((_WAIT, _DETACH))
+
+
+class StackStart(SingleTargetRequest):
+    syntax = "dnet-tui start STACK"
+    flags = FlagTable((_WAIT, _DETACH))
+
+
+class StackRestart(SingleTargetRequest):
+    syntax = "dnet-tui restart STACK"
+    flags = FlagTable((_WAIT, _DETACH))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StackImageUpdate(SingleTargetRequest):
+    syntax = "dnet-tui update-images STACK [SERVICE...]"
+    flags = FlagTable((_ROLLBACK_ON_FAILURE, _AUTH, _WAIT, _DETACH))
+    services: tuple[str, ...] = ()
+    """Names with or without the stack's prefix; empty for all services."""
+
+    @classmethod
+    def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
+        return cls(name=arguments[0], services=arguments[1:], options=options)
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        return (self.name, *self.services)

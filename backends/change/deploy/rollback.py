@@ -1,0 +1,110 @@
+"""Plans ``dnet-tui rollback``: makes a stack's services match one of its revisions."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Mapping
+from dataclasses import replace
+
+from backends import quoting
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import refuse
+from backends.change.deploy.requests import StackRollback
+from backends.change.service.compile import auth_headers
+from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.change.stack.history import plan_revision
+from backends.change.stack.order import HEALTHY, in_dependency_order
+from backends.change.stack.reconcile import reconciled_spec
+from backends.change.stack.revisions import Revision, StackState, list_objects, read_stack, references
+from backends.change.stack.stopping import is_job
+from backends.change.steps import Lookup, Recorder, segment
+from backends.model import Snapshot
+from backends.state.wording import listing
+
+
+def chosen_revision(state: StackState, number: str) -> Revision:
+    """Returns the revision with this number, or the default target if there is none. Raises ``BadCommand``."""
+    if not state.revisions:
+        if not state.services:
+            raise refuse(f"Nothing found in stack: {state.name}", "STACK", "use the name of a stack")
+        raise refuse(f"{state.name} has no revisions", "STACK", "dnet-tui records one with each deploy")
+    lists = f"{quoting.command_line('dnet-tui revisions', state.name)} lists them"
+    if not number:
+        if (default := state.default_target()) is None:
+            raise refuse(f"{state.name} has no earlier revision that worked", "REVISION", f"give a number; {lists}")
+        return default
+    revision = next((each for each in state.revisions if each.number == int(number)), None)
+    if revision is None:
+        kept = listing([str(each.number) for each in state.revisions], len(state.revisions))
+        raise refuse(f"{state.name} has no revision {number}", "REVISION", f"choose from {kept}")
+    if revision.problem:
+        raise refuse(f"Revision {number} of {state.name} cannot be read: {revision.problem}", "REVISION", lists)
+    return revision
+
+
+async def with_revision(
+    request: StackRollback, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
+) -> tuple[StackRollback, Snapshot]:
+    """Fills in the revision's number, so that the command means the same when it is run again."""
+    revision = request.revision or str(chosen_revision(await read_stack(engine, request.name), "").number)
+    return replace(request, revision=revision), snapshot
+
+
+async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvironment) -> None:
+    """A job runs again only if its spec differs, and no service waits for it."""
+    state = await read_stack(recorder.engine, request.name)
+    revision = chosen_revision(state, request.revision)
+    specs = copy.deepcopy(revision.data.services)
+    await _resolve_references(recorder, revision, specs)
+    for name in sorted(state.services.keys() - specs.keys()):
+        recorder.write("DELETE", f"/services/{segment(state.services[name]['ID'])}")
+    networks = _restore_networks(recorder, state, revision)
+    for name, spec in specs.items():
+        image = str(nested(spec, "TaskTemplate", "ContainerSpec", "Image"))
+        headers, current = await auth_headers(image, request.options, env), state.services.get(name)
+        if current is not None and current["Spec"].get("Mode", {}).keys() != spec.get("Mode", {}).keys():
+            recorder.write("DELETE", f"/services/{segment(current['ID'])}")  # the mode cannot be updated
+            current = None
+        if current is None:
+            recorder.write("POST", "/services/create", spec, headers, id_placeholder=f"new/services/{name}")
+            continue
+        before = current["Spec"]
+        assign(ensure_dict(spec, "TaskTemplate"), "ForceUpdate", nested(before, "TaskTemplate", "ForceUpdate"))
+        after = reconciled_spec(before, spec, networks, recorder.api_version)
+        if after != before:
+            recorder.update("service", current, after, name, None, headers, state.manual_changes(name))
+        elif not is_job(before):
+            recorder.unchanged.append(current["ID"])
+    recorder.steps = in_dependency_order(recorder.steps, revision.data.depends_on, (HEALTHY,))
+    plan_revision(recorder, state, f"rollback to {revision.number}", revision.data.depends_on, revision.data.declared)
+
+
+async def _resolve_references(recorder: Recorder, revision: Revision, specs: Mapping[str, Spec]) -> None:
+    """Points the specs at the secrets and configs that have the recorded names now. Raises ``BadCommand``."""
+    ids = {
+        (noun, item["Spec"]["Name"]): item["ID"]
+        for noun in ("Secret", "Config")
+        for item in await list_objects(recorder.engine, f"{noun.lower()}s")
+    }
+    for spec in specs.values():
+        for noun, entry in references(spec):
+            name, kind = entry.get(f"{noun}Name"), noun.lower()
+            if (noun, name) not in ids:
+                message = f"Revision {revision.number} needs the {kind} {name}, which has been removed"
+                raise refuse(message, "REVISION", "create it again, or choose another revision")
+            if ids[noun, name] != entry.get(f"{noun}ID"):
+                entry[f"{noun}ID"] = ids[noun, name]
+                recorder.warnings.append(f"The {kind} {name} has been recreated since; its content may differ.")
+
+
+def _restore_networks(recorder: Recorder, state: StackState, revision: Revision) -> dict[str, str]:
+    """Queues the creation of the stack's missing networks. Returns the IDs of the swarm's networks by name."""
+    ids = {network["Name"]: network["Id"] for network in state.networks if network.get("Scope") == "swarm"}
+    attached = (nested(spec, "TaskTemplate", "Networks") or () for spec in revision.data.services.values())
+    existing = {*state.network_names.values(), *state.network_names}
+    for name in sorted({each["Target"] for attachments in attached for each in attachments} - existing):
+        if name not in revision.data.networks:
+            message = f"Revision {revision.number} needs the external network {name}, which has been removed"
+            raise refuse(message, "REVISION", "create it again, or choose another revision")
+        recorder.write("POST", "/networks/create", revision.data.networks[name], id_placeholder=f"new/networks/{name}")
+    return ids

@@ -1,0 +1,186 @@
+"""Gives a secret or config a new version when its content changes, and finds the versions that nothing needs.
+
+The first version has the name from the Compose file, and later ones add ``_v2``, ``_v3`` and so on. Nothing is derived
+from the content. Instead, the engine is asked whether it has the same content: see ``Recorder.validate_update``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from backends.change.cli.flag_error import refuse
+from backends.change.spec import Spec, as_object, nested
+from backends.change.stack.compile import placeholder_id
+from backends.change.stack.history import removal
+from backends.change.stack.relay import CliRequest
+from backends.change.stack.revisions import Revision, StackState, list_objects, reference_key, references
+from backends.change.steps import ApiCall, Recorder, segment
+from backends.model import STACK_LABEL
+
+#: Label of the second and later versions. Its value is the name of the first.
+VERSION_OF = "dnet-tui.version-of"
+_MAX_NAME = 64
+_DIFFERENT = "only updates to Labels"
+
+_Named = tuple[str, str]
+"""``Secret`` or ``Config``, and a name."""
+
+
+@dataclass
+class Rotation:
+    """Rewrites the docker CLI's requests for one deploy, so that they create and use the right versions."""
+
+    recorder: Recorder
+    state: StackState
+    keeps_manual: bool
+    """True to keep the versions that were put in place by hand, as long as the file's content is unchanged."""
+    declared: dict[str, str] = field(default_factory=dict)
+    """See ``RevisionData.declared``."""
+    cautions: list[str] = field(default_factory=list)
+    facts: list[tuple[str, str]] = field(default_factory=list)
+    _existing: dict[_Named, Spec] = field(default_factory=dict)
+    _chosen: dict[_Named, tuple[str, str]] = field(default_factory=dict)
+    """The name and ID of the version with the file's content, by the name in the file."""
+
+    async def rewrite(self, writes: Sequence[CliRequest]) -> list[CliRequest]:
+        """Raises ``BadCommand`` and ``BackendError``."""
+        for noun in ("Secret", "Config"):
+            listed = await list_objects(self.recorder.engine, f"{noun.lower()}s")
+            self._existing |= {(noun, item["Spec"]["Name"]): item for item in listed}
+        specs = [
+            as_object(call.body) for call in writes if call.method == "POST" and call.path.startswith("/services/")
+        ]
+        result = []
+        for call in writes:
+            noun = {"secrets": "Secret", "configs": "Config"}.get(call.path.split("/")[1], "")
+            result += await self._version(noun, call, specs) if noun else [call]
+        named = {(noun, entry[f"{noun}Name"]) for spec in specs for noun, entry in references(spec)}
+        for spec in specs:
+            self._switch(spec, named)
+        return result
+
+    def _mounted(self, spec: Spec) -> Iterator[tuple[str, Spec, Spec]]:
+        """Yields the noun, the file's entry and the running service's entry (or ``{}``) for each reference."""
+        running = nested(self.state.services.get(spec["Name"]), "Spec") or {}
+        by_key = {reference_key("", noun, entry): entry for noun, entry in references(running)}
+        for noun, entry in references(spec):
+            yield noun, entry, by_key.get(reference_key("", noun, entry), {})
+
+    async def _version(self, noun: str, call: CliRequest, specs: Sequence[Spec]) -> list[CliRequest]:
+        """Chooses the version for the file's content, and returns the request that it needs, if any."""
+        body, kind = as_object(call.body), noun.lower()
+        base = str(body["Name"])
+        in_use = [
+            running[f"{noun}Name"]
+            for spec in specs
+            for each, entry, running in self._mounted(spec)
+            if running and each == noun and entry[f"{noun}Name"] == base
+        ]
+        versions = [name for (each, name), item in self._existing.items() if each == noun and self._is_of(item, base)]
+        declared = {*self.state.data.declared.values()}
+        # A version that was made by hand may have any name. One that the file named earlier is another object.
+        by_hand = [name for name in in_use if name not in declared and (noun, name) in self._existing]
+        for name in dict.fromkeys((*sorted(versions, key=lambda name: name not in in_use), *by_hand)):
+            item = self._existing[noun, name]
+            if await self._has_content(kind, item, body):
+                self._chosen[noun, base] = name, item["ID"]
+                if name not in versions:
+                    return []
+                update = f"/{kind}s/{segment(item['ID'])}/update"
+                return [replace(call, path=update, body=_named(body, name, base))]
+        name = self._next_name(noun, base, versions) if versions or (noun, base) in self._existing else base
+        create = replace(call, path=f"/{kind}s/create", body=_named(body, name, base))
+        self._chosen[noun, base] = name, placeholder_id(create)
+        if name != base:
+            self.facts.append(("rotates", f"{kind} {base}: new content, stored as {name}"))
+        return [create]
+
+    def _is_of(self, item: Spec, base: str) -> bool:
+        labels = as_object(item["Spec"].get("Labels"))
+        if item["Spec"]["Name"] == base:
+            return True
+        return (labels.get(VERSION_OF), labels.get(STACK_LABEL)) == (base, self.state.name)
+
+    async def _has_content(self, kind: str, item: Spec, body: Spec) -> bool:
+        stored = item["Spec"]
+        if any(nested(stored, key, "Name") != nested(body, key, "Name") for key in ("Templating", "Driver")):
+            return False
+        if body.get("Driver"):
+            return (stored["Driver"].get("Options") or {}) == (body["Driver"].get("Options") or {})
+        if kind == "config":
+            return bool(stored.get("Data") == body.get("Data"))
+        objection = await self.recorder.validate_update(kind, item["ID"], {**stored, "Data": body.get("Data")})
+        if objection and _DIFFERENT not in objection:
+            raise refuse(f"The secret {stored['Name']} cannot be compared with the file: {objection}")
+        return not objection
+
+    def _next_name(self, noun: str, base: str, versions: Iterable[str]) -> str:
+        numbers = (re.search(r"_v(\d{1,9})$", name) for name in versions if name != base)
+        number = max((int(match[1]) for match in numbers if match), default=1)
+        taken = {*self._existing, *((each, name) for (each, _), (name, _) in self._chosen.items())}
+        while True:
+            number += 1
+            name = f"{base[: _MAX_NAME - len(str(number)) - 2]}_v{number}"
+            if (noun, name) not in taken:
+                return name
+
+    def _switch(self, spec: Spec, named: set[_Named]) -> None:
+        """Points a service spec's references at the chosen versions, in place."""
+        for noun, entry, running in self._mounted(spec):
+            base, key = entry[f"{noun}Name"], reference_key(spec["Name"], noun, entry)
+            name, id = self._chosen.get((noun, base), (base, entry[f"{noun}ID"]))
+            self.declared[key], current = name, running.get(f"{noun}Name")
+            entry.update({f"{noun}Name": name, f"{noun}ID": id})
+            last = self.state.data.declared.get(key)
+            if current in (None, name, last) or not self._is_rotated(noun, current, last, base, named):
+                continue
+            subject = f"{spec['Name']} uses the {noun.lower()} {current}, which was rotated by hand"
+            if self.keeps_manual and name == (last or base) and (noun, name) in self._existing:
+                entry.update({f"{noun}Name": current, f"{noun}ID": running[f"{noun}ID"]})
+                self.cautions.append(f"{subject}. It is kept: update the file, or undo it with --reset-rotated.")
+            else:
+                self.cautions.append(f"{subject}. This deploy replaces it with {name}, as the file says.")
+
+    def _is_rotated(self, noun: str, current: str, last: str | None, base: str, named: set[_Named]) -> bool:
+        """Returns whether ``current`` has replaced the last deploy's version by hand.
+
+        A service may also be left on an earlier version by a failed deploy, or by a rollback of that service.
+        """
+        if (noun, current) in named or any(current in each.data.declared.values() for each in self.state.revisions):
+            return False
+        if (original := self._existing.get((noun, last or base))) is None:
+            return last is not None or current.startswith(base)
+        return bool(self._existing.get((noun, current), original)["CreatedAt"] > original["CreatedAt"])
+
+    def unneeded(self, kept: Sequence[Revision], services: Iterable[Spec]) -> list[ApiCall]:
+        """Returns the requests that remove the versions that no kept revision and no service needs.
+
+        ``services`` holds the inspect data of all services of the swarm.
+        """
+        if any(revision.problem for revision in kept):
+            return []
+        specs = [spec for revision in kept for spec in revision.data.services.values()]
+        specs += [as_object(service.get(key)) for service in services for key in ("Spec", "PreviousSpec")]
+        needed = {(noun, entry.get(f"{noun}Name")) for spec in specs for noun, entry in references(spec)}
+        needed |= {(noun, name) for (noun, _), (name, _) in self._chosen.items()}
+        declared = {name for revision in kept for name in revision.data.declared.values()} | {*self.declared.values()}
+        ours: Mapping[_Named, Spec] = {
+            key: item
+            for key, item in self._existing.items()
+            if nested(item, "Spec", "Labels", STACK_LABEL) == self.state.name
+        }
+        bases = {(noun, nested(item, "Spec", "Labels", VERSION_OF)) for (noun, _), item in ours.items()}
+        return [
+            removal(noun.lower(), item["ID"], name)
+            for (noun, name), item in sorted(ours.items())
+            if (noun, name) in bases or VERSION_OF in item["Spec"]["Labels"]
+            if (noun, name) not in needed and name not in declared
+        ]
+
+
+def _named(body: Spec, name: str, base: str) -> Spec:
+    return (
+        body if name == base else {**body, "Name": name, "Labels": {**as_object(body.get("Labels")), VERSION_OF: base}}
+    )

@@ -1,0 +1,170 @@
+"""Sends a change to a stack: takes its lock, waits for dependencies between the writes, and records the revision."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field, replace
+
+from backends.change.deploy.requests import WAIT_TIMEOUT
+from backends.change.run.bound import Prepared
+from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.watch import Goal, progress_text, watch_all, watches
+from backends.change.service.convergence import Convergence, ConvergenceState, Watch
+from backends.change.spec import nested
+from backends.change.stack import history
+from backends.change.stack.lock import StackLock
+from backends.change.stack.revisions import RevisionStatus, read_revisions
+from backends.change.stack_change import StackChange
+from backends.change.steps import ApiCall, Lookup
+from backends.cluster_api import Cluster
+from backends.errors import ApiError, BackendError, NotFound
+from backends.state.feed.clock import Clock
+from backends.state.wording import duration, listing
+
+#: Seconds that an interrupted change may take to record what it has done.
+_EXIT_TIMEOUT = 3.0
+_FORBIDDEN = 403
+
+
+@dataclass
+class StackRun:
+    """One change to a stack, from taking the lock to releasing it."""
+
+    prepared: Prepared
+    change: StackChange
+    engine: Lookup
+    cluster: Cluster
+    clock: Clock
+    on_progress: Callable[[str], None]
+    on_waiting: Callable[[Outcome, tuple[Goal, ...]], None]
+    _ready: set[str] = field(default_factory=set)
+    _waited: float = 0.0
+    _has_sent: bool = False
+
+    def __post_init__(self) -> None:
+        self._lock = StackLock(self.engine, self.change.name)
+
+    async def run(self, send: Callable[[], Awaitable[Outcome]]) -> Outcome:
+        """Calls ``send`` under the lock. ``send`` must call ``before_write`` before each API request."""
+        request = self.prepared.plan.request
+        try:
+            try:
+                await self._lock.acquire()
+                if conflict := await self._conflict():
+                    hint = "Run it again: the plan shows what would change now."
+                    return Outcome(request, OutcomeState.CONFLICT, f"{conflict}; nothing was sent.", hint=hint)
+            except BackendError as error:
+                if not (isinstance(error, ApiError) and error.status == _FORBIDDEN and request.is_docker):
+                    return Outcome(request, OutcomeState.REFUSED, f"{error} Nothing was sent.", hint=error.hint)
+                # docker stack deploy must also work behind a proxy that forbids creating configs.
+                outcome = await send()
+                return replace(outcome, warnings=(*outcome.warnings, f"No revision was recorded: {error}"))
+            try:
+                outcome = await send()
+            except asyncio.CancelledError:
+                with contextlib.suppress(BackendError, TimeoutError):
+                    async with asyncio.timeout(_EXIT_TIMEOUT):
+                        await self._record(complete=False)
+                raise
+            return await self._finish(replace(outcome, waited=self._waited))
+        finally:
+            await self._lock.release()
+
+    async def _conflict(self) -> str:
+        """Says who has changed the stack since the plan was made; empty if nobody has."""
+        newest = next(reversed(await read_revisions(self.engine, self.change.name)), None)
+        if (newest.id if newest is not None else "") == self.change.newest:
+            return ""
+        if newest is None:
+            return f"{self.change.name} was removed in the meantime"
+        return (
+            f"{newest.data.user or 'Someone'} recorded revision {newest.number} of {self.change.name} in the meantime"
+        )
+
+    async def before_write(self, step: ApiCall, so_far: Outcome) -> str:
+        """Waits until ``step`` may be sent. Returns the reason if it must not be sent."""
+        compiled = self.prepared.compiled
+        names = {*step.waits_for} - self._ready
+        goals = watches(so_far, compiled, self.prepared.snapshot) if names else ()
+        if awaited := tuple(goal for goal in goals if isinstance(goal, Watch) and goal.name in names):
+            self.on_waiting(replace(so_far, continues=True), awaited)
+            started = self.clock.monotonic()
+            failure = await self._wait(awaited, str(nested(step.body, "Name")))
+            self._waited += self.clock.monotonic() - started
+            if failure:
+                skipped = [str(nested(each.body, "Name")) for each in compiled.writes[len(so_far.done) :]]
+                return f"{failure.rstrip('.')}. Stopped there; not changed: {listing(skipped, 6)}."
+        self._ready |= names
+        try:
+            await self._lock.confirm()
+            if self.change.baseline and not self._has_sent:
+                change = self.change
+                await history.write_revision(
+                    self.engine, change.name, change.undo, RevisionStatus.FOUND, change.baseline
+                )
+        except BackendError as error:
+            return f"{len(so_far.done)} of {len(compiled.writes)} done, then stopped: {error}"
+        self._has_sent = True
+        return ""
+
+    async def _wait(self, goals: tuple[Watch, ...], dependent: str) -> str:
+        """Waits until the services are ready for their dependents. Returns the failure, if there is one."""
+        limit = self.prepared.plan.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9
+        waiting, last_text = [goal.name for goal in goals], ""
+        async with contextlib.aclosing(
+            watch_all(goals, self.cluster, clock=self.clock, limit=limit or None)
+        ) as updates:
+            async for statuses in updates:
+                pending = [pair for pair in zip(goals, statuses, strict=True) if not self._is_ready(*pair)]
+                if failed := next((status for _, status in pending if status.progress.ended), None):
+                    return failed.message
+                if not (waiting := [goal.name for goal, _ in pending]):
+                    return ""
+                text = f"{dependent} waits for {listing(waiting)}: {progress_text(goals, statuses)}"
+                if text != last_text:
+                    self.on_progress(last_text := text)
+        return f"{listing(waiting)} did not become ready within {duration(limit)} (--wait-timeout)"
+
+    def _is_ready(self, goal: Watch, status: Convergence) -> bool:
+        """A task with a health check runs only once it is healthy, so the monitor period need not be waited for."""
+        service = self.cluster.snapshot.services.get(goal.service_id)
+        if status.progress.ended or goal.replaces or service is None or service.is_job:
+            return status.progress is ConvergenceState.CONVERGED
+        is_updating = service.update is not None and service.update.state in ("updating", "rollback_started")
+        return 0 < status.wanted <= status.running and not is_updating
+
+    async def _record(self, *, complete: bool) -> str:
+        if not self.change.number or not (complete or self._has_sent):
+            return ""
+        await self._lock.confirm()
+        status = RevisionStatus.UNCONFIRMED if complete else RevisionStatus.FAILED
+        return await history.record(self.engine, self.change, self.prepared.plan.redacted_command, status)
+
+    async def _finish(self, outcome: Outcome) -> Outcome:
+        """Records the revision, and removes what is no longer needed. A failure here is only a warning."""
+        complete, warnings = outcome.state is OutcomeState.DONE, list(outcome.warnings)
+        if not complete and not outcome.done:
+            return outcome
+        try:
+            revision = await self._record(complete=complete)
+        except BackendError as error:
+            return replace(outcome, warnings=(*warnings, f"Revision {self.change.number} was not recorded: {error}"))
+        for step in self.prepared.compiled.housekeeping:
+            if step.method == "DELETE":
+                try:
+                    await self.engine.call(step.method, step.path)
+                except NotFound:
+                    pass
+                except BackendError as error:
+                    warnings.append(f"The old {step.effects[0].kind} {step.effects[0].name} was not removed: {error}")
+        return replace(outcome, warnings=tuple(warnings), revision=revision)
+
+
+async def record_result(engine: Lookup, outcome: Outcome, *, succeeded: bool) -> None:
+    """Stores the result of a rollout in its revision. If that fails, the revision stays unconfirmed."""
+    if outcome.revision and outcome.state is OutcomeState.DONE:
+        with contextlib.suppress(BackendError):
+            status = RevisionStatus.DEPLOYED if succeeded else RevisionStatus.FAILED
+            await history.set_status(engine, outcome.revision, status)

@@ -1,0 +1,155 @@
+"""Plans and writes a stack's next revision, and the removal of its oldest ones."""
+
+from __future__ import annotations
+
+import base64
+import getpass
+import os
+import socket
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from backends.change.cli.flag_error import refuse
+from backends.change.effects import Action, PredictedEffect
+from backends.change.spec import Spec, as_object, nested
+from backends.change.stack.revisions import (
+    KEPT,
+    MAX_BYTES,
+    STATUS_LABEL,
+    Revision,
+    RevisionData,
+    RevisionStatus,
+    StackState,
+    config_spec,
+    differences,
+    encoded,
+    read_stack,
+    reference_key,
+    references,
+)
+from backends.change.stack_change import DependsOn, StackChange
+from backends.change.steps import ApiCall, Lookup, Recorder, query, segment
+from backends.model import STACK_LABEL
+
+#: The fields of a network that are needed to create it again. The swarm chooses the VXLAN ID.
+_NETWORK_FIELDS = ("Name", "Driver", "Scope", "Internal", "Attachable", "EnableIPv6", "IPAM", "Labels")
+_VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list"
+
+
+def operator() -> str:
+    """Returns ``NAME@HOST`` of the person who runs dnet-tui."""
+    try:
+        user = os.environ.get("SUDO_USER") or getpass.getuser()
+    except (KeyError, OSError):
+        user = f"uid {os.getuid()}"
+    return f"{user}@{socket.gethostname()}"
+
+
+def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
+    """Returns ``RevisionData.declared`` for specs that use exactly the secrets and configs that their file names."""
+    return {
+        reference_key(spec["Name"], noun, entry): entry[f"{noun}Name"]
+        for spec in specs
+        for noun, entry in references(spec)
+    }
+
+
+def _data(state: StackState, action: str, command: str, depends_on: DependsOn, declared: Mapping[str, str]) -> bytes:
+    networks = {
+        network["Name"]: {key: network[key] for key in _NETWORK_FIELDS if network.get(key)}
+        | {"Options": {key: text for key, text in as_object(network.get("Options")).items() if key != _VXLAN_IDS}}
+        for network in state.networks
+        if nested(network, "Labels", STACK_LABEL) == state.name
+    }
+    dependencies = {name: dict(conditions) for name, conditions in depends_on.items() if conditions}
+    return encoded(
+        RevisionData(
+            user=operator(),
+            action=action,
+            command=command,
+            services=state.specs,
+            networks=networks,
+            depends_on=dependencies,
+            declared=dict(declared),
+        )
+    )
+
+
+def without_revision(state: StackState) -> StackChange:
+    """Returns the ``StackChange`` of a command that records nothing, such as a restart."""
+    return StackChange(state.name, state.newest.id if state.newest else "", depends_on=state.data.depends_on)
+
+
+def plan_revision(
+    recorder: Recorder, state: StackState, action: str, depends_on: DependsOn, declared: Mapping[str, str]
+) -> tuple[Revision, ...]:
+    """Adds the next revision to the plan in ``recorder``. Returns the existing revisions that are kept.
+
+    Call it after the command's writes are queued. Raises ``BadCommand`` if the revision would be too large.
+    """
+    writes, specs = [step for step in recorder.steps if not step.reads], state.specs
+    recorder.stack = replace(without_revision(state), action=action, depends_on=depends_on, declared=declared)
+    if not writes and not _is_outdated(state, depends_on, declared):
+        return state.revisions
+    planned = {str(nested(step.body, "Name")): step.body for step in writes if step.parsed.collection == "services"}
+    if len(encoded(RevisionData(services=specs | {name: as_object(b) for name, b in planned.items()}))) > MAX_BYTES:
+        message = f"The service specs of {state.name} take more than {MAX_BYTES >> 10} KiB when compressed"
+        raise refuse(message, "STACK", "put large values into configs, or split the stack")
+    number, baseline = state.newest.number + 1 if state.newest else 1, b""
+    good = next((revision for revision in reversed(state.revisions) if revision.is_usable), None)
+    undo = good.number if good is not None and specs else 0
+    if writes and specs and all(differences(r.data.services, specs) for r in (good, state.newest) if r is not None):
+        cause = "changed by hand" if state.newest is not None else "before the first deploy"
+        baseline = _data(state, cause, "", state.data.depends_on, state.data.declared)
+        undo, number = number, number + 1
+    new = {number - 1: RevisionStatus.FOUND} if baseline else {}
+    new[number] = RevisionStatus.UNCONFIRMED
+    # A series of failed deploys must not push out the last revision that worked.
+    kept = sorted(state.revisions, key=lambda revision: (revision is good, revision.number))[len(new) - KEPT :]
+    for each, status in new.items():
+        spec = config_spec(state.name, each, status)
+        effect = PredictedEffect(Action.CREATE, "config", spec["Name"], housekeeping=True)
+        recorder.housekeeping.append(ApiCall("POST", "/configs/create", spec, effects=(effect,)))
+    dropped = [revision for revision in state.revisions if revision not in kept]
+    recorder.housekeeping += [removal("config", revision.id, revision.name) for revision in dropped]
+    text = f"records revision {number}"
+    text += f", and the current state as revision {undo}" if baseline else ""
+    text += f"; forgets revision {', '.join(str(revision.number) for revision in dropped)}" if dropped else ""
+    recorder.stack = replace(recorder.stack, number=number, baseline=baseline, undo=undo, facts=(("history", text),))
+    return tuple(kept)
+
+
+def _is_outdated(state: StackState, depends_on: DependsOn, declared: Mapping[str, str]) -> bool:
+    """Returns whether a command that changes no service must still record a revision."""
+    if state.newest is None:
+        return bool(state.services)
+    dependencies = {name: conditions for name, conditions in depends_on.items() if conditions}
+    return state.drift != () or (state.data.depends_on, state.data.declared) != (dependencies, declared)
+
+
+def removal(kind: str, id: str, name: str) -> ApiCall:
+    """Returns the request that removes a secret or config that nothing needs any more."""
+    effect = PredictedEffect(Action.REMOVE, kind, name, id, housekeeping=True)
+    return ApiCall("DELETE", f"/{kind}s/{segment(id)}", missing_ok=True, effects=(effect,))
+
+
+async def write_revision(engine: Lookup, stack: str, number: int, status: RevisionStatus, data: bytes) -> str:
+    """Stores a revision, and returns the ID of its config. Raises ``BackendError``."""
+    body = config_spec(stack, number, status) | {"Data": base64.b64encode(data).decode()}
+    return str(nested(await engine.call("POST", "/configs/create", body=body), "ID"))
+
+
+async def record(engine: Lookup, change: StackChange, command: str, status: RevisionStatus) -> str:
+    """Stores the stack's current state as the planned revision, and returns its ID. Raises ``BackendError``."""
+    state = await read_stack(engine, change.name, ())
+    data = _data(state, change.action, command, change.depends_on, change.declared)
+    return await write_revision(engine, change.name, change.number, status, data)
+
+
+async def set_status(engine: Lookup, id: str, status: RevisionStatus) -> None:
+    """Stores the result of a revision's rollout. Raises ``BackendError``."""
+    config = as_object(await engine.call("GET", f"/configs/{segment(id)}"))
+    spec = {**config["Spec"], "Labels": {**config["Spec"]["Labels"], STATUS_LABEL: status.value}}
+    await engine.call(
+        "POST", f"/configs/{segment(id)}/update{query(version=str(config['Version']['Index']))}", body=spec
+    )

@@ -1,0 +1,133 @@
+"""The lock that keeps two changes to one stack from interleaving.
+
+It is a config, because the swarm lets only one of several requests create a name. Its holder keeps updating a label,
+so that others can tell a lock in use from one that a crashed process has left.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import time
+from pathlib import Path
+from uuid import uuid4
+
+from backends.change.spec import Spec, as_object, nested
+from backends.change.stack.history import operator
+from backends.change.stack.revisions import object_name
+from backends.change.steps import Lookup, inspect, query, segment
+from backends.errors import BackendError, Conflict, NotFound
+from backends.model import LOCK_LABEL
+from backends.state.wording import duration
+from backends.wire import rfc3339
+
+#: Seconds between renewals, and seconds without a renewal after which others may take the lock.
+_RENEW_INTERVAL, EXPIRY = 15.0, 60.0
+_RELEASE_TIMEOUT = 5.0
+_USER, _PROCESS, _RENEWAL = (f"{LOCK_LABEL}.{name}" for name in ("user", "process", "renewal"))
+#: Tokens of the locks that this process holds.
+_held: set[str] = set()
+
+
+class LockUnavailable(BackendError):
+    """Someone else holds the lock of a stack."""
+
+
+def _process_table() -> str:
+    """Identifies the set of processes to which this one belongs; empty if it is unknown."""
+    try:
+        return f"{Path('/proc/sys/kernel/random/boot_id').read_text().strip()}/{os.stat('/proc/self/ns/pid').st_ino}"
+    except OSError:
+        return ""
+
+
+def _holder_has_ended(labels: Spec) -> bool:
+    table, _, rest = str(labels.get(_PROCESS, "")).partition(" ")
+    pid, _, token = rest.partition(" ")
+    if not table or table != _process_table() or not pid.isdecimal() or not 0 < int(pid) < 1 << 31:
+        return False
+    if int(pid) == os.getpid():
+        return token not in _held
+    try:
+        os.kill(int(pid), 0)
+    except OSError as error:
+        return isinstance(error, ProcessLookupError)
+    return False
+
+
+class StackLock:
+    def __init__(self, engine: Lookup, stack: str) -> None:
+        self._engine, self._stack, self._token, self._id = engine, stack, uuid4().hex, ""
+        labels = {LOCK_LABEL: stack, _USER: operator(), _PROCESS: f"{_process_table()} {os.getpid()} {self._token}"}
+        self._spec: Spec = {"Name": object_name(stack, "lock"), "Labels": labels, "Data": "Cg=="}
+        self._renewed = 0.0
+        self._renewing = asyncio.Lock()
+        self._heartbeat: asyncio.Task[None] | None = None
+
+    async def acquire(self) -> None:
+        """Raises ``LockUnavailable`` if the lock is in use, and ``BackendError`` for other failures."""
+        _held.add(self._token)
+        for _ in range(3):
+            self._renewed = time.time()
+            try:
+                self._id = str(nested(await self._engine.call("POST", "/configs/create", body=self._spec), "ID"))
+            except Conflict:
+                await self._remove_if_abandoned()
+            else:
+                self._heartbeat = asyncio.create_task(self._keep_renewing())
+                return
+        raise LockUnavailable(f"Someone else is changing {self._stack}.", hint="Try again when that has finished.")
+
+    async def _remove_if_abandoned(self) -> None:
+        other = await inspect(self._engine, "configs", self._spec["Name"])
+        if other is None:
+            return
+        labels = as_object(nested(other, "Spec", "Labels"))
+        if LOCK_LABEL not in labels:
+            message = f"The config {self._spec['Name']} is in the way of the lock for {self._stack}."
+            raise LockUnavailable(message, hint="Remove that config.")
+        if not _holder_has_ended(labels):
+            # All three times are from managers' clocks.
+            now = rfc3339.parse(nested(await self._engine.call("GET", "/info"), "SystemTime")) or time.time()
+            created, renewed = (rfc3339.parse(other.get(key)) or now for key in ("CreatedAt", "UpdatedAt"))
+            if now - renewed < EXPIRY:
+                held = duration(max(1, round(now - created)))
+                raise LockUnavailable(
+                    f"{labels.get(_USER)} has been changing {self._stack} for {held}.",
+                    hint=f"Try again when that has finished. An abandoned lock expires after {EXPIRY:g} s.",
+                )
+        with contextlib.suppress(NotFound):
+            await self._engine.call("DELETE", f"/configs/{segment(other['ID'])}")
+
+    async def _keep_renewing(self) -> None:
+        while True:
+            await asyncio.sleep(_RENEW_INTERVAL / 3)
+            with contextlib.suppress(BackendError):
+                await self.confirm()
+
+    async def confirm(self) -> None:
+        """Renews the lock if that is due. Raises ``BackendError`` unless the lock is certainly still held.
+
+        The wall clock is used because the monotonic one stands still while the machine is suspended.
+        """
+        async with self._renewing:
+            now, path = time.time(), f"/configs/{segment(self._id)}"
+            if not self._id or 0 <= now - self._renewed < _RENEW_INTERVAL:
+                return
+            spec = {**self._spec, "Labels": {**self._spec["Labels"], _RENEWAL: uuid4().hex}}
+            try:
+                version = nested(await self._engine.call("GET", path), "Version", "Index")
+                await self._engine.call("POST", f"{path}/update{query(version=str(version))}", body=spec)
+            except NotFound:
+                raise LockUnavailable(f"Someone else has taken or removed the lock of {self._stack}.") from None
+            self._renewed = now
+
+    async def release(self) -> None:
+        """Removes the lock. If the engine cannot be reached, the lock is left to expire."""
+        _held.discard(self._token)
+        if self._heartbeat is not None:
+            self._heartbeat.cancel()
+            await asyncio.wait([self._heartbeat])
+            with contextlib.suppress(BackendError):
+                await self._engine.call("DELETE", f"/configs/{segment(self._id)}", timeout=_RELEASE_TIMEOUT)

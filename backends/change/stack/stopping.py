@@ -1,0 +1,42 @@
+"""Converts a service spec between its running and its stopped form."""
+
+from __future__ import annotations
+
+import copy
+
+from backends.change.spec import Spec, assign, ensure_dict, nested, replicas
+from backends.model import STOPPED_LABEL
+
+#: No node meets this constraint. A global service has no replica count to set to 0.
+_NO_NODE = "node.id==dnet-tui-stopped"
+
+
+def is_job(spec: Spec) -> bool:
+    return any(mode.endswith("Job") for mode in spec.get("Mode") or ())
+
+
+def stopped(spec: Spec) -> Spec:
+    """Returns the spec without tasks. A label keeps the replica count, so that anyone can start the service again."""
+    count, result = replicas(spec), copy.deepcopy(spec)
+    constraints = nested(spec, "TaskTemplate", "Placement", "Constraints") or []
+    if is_job(spec) or count == 0 or (count is None and _NO_NODE in constraints):
+        return spec
+    ensure_dict(result, "Labels")[STOPPED_LABEL] = "global" if count is None else str(count)
+    if count is None:
+        ensure_dict(ensure_dict(result, "TaskTemplate"), "Placement")["Constraints"] = [*constraints, _NO_NODE]
+    else:
+        result["Mode"]["Replicated"]["Replicas"] = 0
+    return result
+
+
+def started(spec: Spec) -> Spec:
+    """Reverts ``stopped``. A service that was scaled up in the meantime keeps its replica count."""
+    if nested(spec, "Labels", STOPPED_LABEL) is None:
+        return spec
+    result = copy.deepcopy(spec)
+    count = result["Labels"].pop(STOPPED_LABEL)
+    if placement := nested(result, "TaskTemplate", "Placement"):
+        assign(placement, "Constraints", [text for text in placement.get("Constraints") or () if text != _NO_NODE])
+    if replicas(spec) == 0 and not is_job(spec) and count.isdecimal():
+        result["Mode"]["Replicated"]["Replicas"] = int(count)
+    return result

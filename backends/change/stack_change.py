@@ -1,0 +1,39 @@
+"""Defines ``StackChange``: the part of a plan that concerns a stack as a whole, such as its next revision."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from backends.change.cli.flag_error import FilePosition
+from backends.change.plan_summary import FileNote, Variable
+
+DependsOn = Mapping[str, Mapping[str, str]]
+"""For each service, the Compose condition for each of its dependencies. Names are those in the swarm."""
+
+
+@dataclass(frozen=True, slots=True)
+class StackChange:
+    """What a command on a stack needs besides its API requests. The command runs under the stack's lock."""
+
+    name: str
+    newest: str = ""
+    """ID of the stack's newest revision when the plan was made."""
+    number: int = 0
+    """Number of the revision that the command records; 0 if it records none."""
+    baseline: bytes = field(default=b"", repr=False)
+    """The state before the command, if no revision has it. It is recorded first, as revision ``number - 1``."""
+    undo: int = 0
+    """The revision that restores the state before the command; 0 if there is none."""
+    action: str = ""
+    """What the revision says about its cause: ``deploy``, ``rollback to 3``."""
+    depends_on: DependsOn = field(default_factory=dict)
+    declared: Mapping[str, str] = field(default_factory=dict)
+    """See ``Revision.declared``."""
+    facts: tuple[tuple[str, str], ...] = ()
+    """Rows for the plan, as (label, text) pairs."""
+    cautions: tuple[str, ...] = ()
+    notes: tuple[FileNote, ...] = ()
+    variables: tuple[Variable, ...] = ()
+    locate: Callable[..., FilePosition | None] = field(default=lambda *_: None, compare=False, repr=False)
+    """Finds a key of a service in the Compose files: ``locate("shop_web", "image")``."""
