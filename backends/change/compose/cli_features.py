@@ -23,7 +23,6 @@ class StackFeature:
 
 START_INTERVAL = StackFeature("25.0", "1.44", 12)
 ATTACHMENT_OPTIONS = StackFeature("27.0", "", 13)
-OOM_SCORE = StackFeature("27.1", "1.46", 13)
 SUBPATH = StackFeature("28.3", "1.45")
 IMAGE_MOUNT = StackFeature("28.0", "1.48")
 

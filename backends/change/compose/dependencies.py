@@ -6,32 +6,27 @@ from collections.abc import Mapping, Sequence
 
 from backends.change.compose.section import ModelSection
 from backends.change.spec import as_object
-
-COMPLETED = "service_completed_successfully"
+from backends.change.stack.order import HEALTHY
 
 
 def read_dependencies(services: Sequence[ModelSection]) -> dict[str, dict[str, str]]:
-    """Returns the condition for each dependency of each service, by their keys in the file. There are no cycles."""
+    """Returns the condition for each dependency of each service, by their keys in the file.
+
+    The loader has removed cycles and dependencies on absent services.
+    """
     checks = {service.key: as_object(service.values.get("healthcheck")) for service in services}
     graph: dict[str, dict[str, str]] = {}
     for service in services:
         edges = graph[service.key] = {}
         for entry in service.entries("depends_on"):
             name, condition = entry.key, entry.pop("condition", "service_started")
-            required = entry.pop("required", True)
+            entry.pop("required")
             if entry.pop("restart") and entry.is_written("restart"):
                 entry.note("restart", "has no effect in Swarm")
-            if name not in checks and required and name not in service.project.inactive:
-                entry.fail("", f"depends on the undefined service {name}", "define it, or add required: false")
-            elif name not in checks:
-                entry.note("", "has no effect; that service is not deployed")
-            elif _reaches(graph, name, service.key):
-                entry.note("", "has no effect; it closes a cycle")
-            elif condition == "service_healthy" and _is_disabled(checks[name]):
+            if condition == HEALTHY and _is_disabled(checks[name]):
                 problem = f"waits for {name} to be healthy, but the healthcheck of {name} is disabled"
                 entry.fail("condition", problem, "enable the healthcheck, or use condition: service_started")
-            else:
-                edges[name] = condition
+            edges[name] = condition
         if edges and service.is_written("depends_on"):
             service.note("depends_on", "orders the deploy, but not later restarts", translated=True)
     return graph
@@ -39,12 +34,3 @@ def read_dependencies(services: Sequence[ModelSection]) -> dict[str, dict[str, s
 
 def _is_disabled(check: Mapping[str, object]) -> bool:
     return bool(check.get("disable")) or check.get("test") == ["NONE"]
-
-
-def _reaches(graph: Mapping[str, Mapping[str, str]], start: str, goal: str) -> bool:
-    seen, pending = {start}, [start]
-    while pending:
-        found = graph.get(pending.pop(), {}).keys() - seen
-        seen |= found
-        pending += found
-    return goal in seen

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-NO_EFFECT = "has no effect in Swarm"
-
 _GPUS = "reserve generic_resources for a GPU"
 _CPUS = "limit CPU time with cpus"
 _HOOK = "run it in the entrypoint"
 _ADDRESS = "reach the service by its name"
 _POOL = "only the subnet can be set"
 
-#: The Swarm way for each key, by its path without names and indexes. Other keys get ``NO_EFFECT``.
+#: The Swarm way for each key, by its path without names and indexes.
 _ADVICE = {
     "services.annotations": "use labels",
     "services.build": "build and push the image first",
@@ -56,5 +54,5 @@ SERIOUS = frozenset({"services.volumes_from"})
 
 
 def explanation(path: str) -> str:
-    """Returns the note for a key with no effect, such as ``services.tmpfs``; empty if there is no advice for it."""
-    return f"has no effect; {_ADVICE[path]}" if path in _ADVICE else ""
+    """Returns the note for a key with no effect, such as ``services.tmpfs``."""
+    return f"has no effect; {_ADVICE[path]}" if path in _ADVICE else "has no effect in Swarm"

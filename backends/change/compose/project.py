@@ -2,18 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from backends.change.cli.flag_error import FilePosition
+from backends.change.compose.locator import KeyLocator
 from backends.change.plan_summary import FileNote, Variable
-
-Locator = Callable[..., FilePosition | None]
-"""Finds where a key is written, given its path: ``locate("services", "web", "ports", 0)``.
-
-If the key is not written in any file, returns the position of its nearest parent that is.
-"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +21,11 @@ class Project:
     """Absolute paths of the Compose files that were given or found; ``-`` is standard input."""
     model: Mapping[str, Any] = field(repr=False)
     """The output of ``docker compose config``. Values are final: a ``$`` is a literal ``$``."""
-    locate: Locator = field(repr=False)
+    locate: KeyLocator = field(repr=False)
+    """Finds where a key is written, given its path: ``locate("services", "web", "ports", 0)``.
+
+    If the key is not written in any file, returns the position of its nearest parent that is.
+    """
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The values of the variables from which secrets and configs take their content (``environment: NAME``)."""
     variables: tuple[Variable, ...] = ()

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from backends.change.cli.flag_error import FilePosition, FlagError
-from backends.change.compose.no_effect import NO_EFFECT, SERIOUS, explanation
+from backends.change.compose.interpolation import estimated
+from backends.change.compose.no_effect import SERIOUS, explanation
+from backends.change.compose.nodes import KeyPath, text_of
 from backends.change.compose.project import Project
 from backends.change.plan_summary import FileNote
 from backends.change.spec import Spec, as_object
 from backends.redaction import redacted_text
-
-KeyPath = tuple[str | int, ...]
 
 
 @dataclass(slots=True)
@@ -63,20 +63,20 @@ class ModelSection:
     def position(self, *keys: str | int) -> FilePosition | None:
         return self.project.locate(*self.path, *keys)
 
-    def lines(self, *keys: str | int) -> Iterator[str]:
-        """Yields the lines of the file, from the one on which a key is written."""
-        if position := self.position(*keys):
-            yield from position.text[position.line - 1 :]
+    def text(self, *keys: str) -> str:
+        """Returns a single value as it is written, with its variables filled in; empty if no file has it."""
+        places = self.project.locate.places(*self.path, *keys)
+        return estimated(text_of(places[0].value), places[0].source.scope.estimates) if places else ""
 
     def is_written(self, key: str) -> bool:
         """Returns whether a file has ``key``, as opposed to Compose having added it as a default."""
-        # The first key of a list item has the position of the item.
-        on_line = re.search(rf"""(^|[-{{,])\s*["']?{key}["']?\s*:(\s|$)""", next(self.lines(), ""))
-        return self.position(key) != self.position() or (isinstance(self.path[-1], int) and bool(on_line))
+        return bool(self.project.locate.places(*self.path, key))
 
     def _label(self, key: str) -> str:
         """Names a key with its owner: ``web: ports.host_ip``, ``network back: enable_ipv6``."""
         words = [part for part in (*self.path, key) if isinstance(part, str) and part]
+        if words[:1] == ["services"] and words[2:3] == ["networks"] and words[4:]:
+            del words[2:4]
         if len(words) < 2:
             return key
         owner = words[1] if words[0] == "services" else f"{words[0].removesuffix('s')} {words[1]}"
@@ -99,10 +99,10 @@ class ModelSection:
 
     def note_rest(self) -> None:
         """Notes each key that was not taken from this section or its children. Extensions are not settings."""
-        kind = ".".join(str(part) for part in (*self.path[:1], *self.path[2:]) if isinstance(part, str))
+        kind = ".".join(part for part in (*self.path[:1], *self.path[2:]) if isinstance(part, str))
         for key, value in self.values.items():
             if not key.startswith("x-") and (value not in (None, {}, []) or self.is_written(key)):
                 path = re.sub(r"^services\.networks\..*", "services.networks", kind) + f".{key}"
-                self.note(key, explanation(path) or NO_EFFECT, serious=path in SERIOUS)
+                self.note(key, explanation(path), serious=path in SERIOUS)
         for child in self._children:
             child.note_rest()

@@ -1,6 +1,6 @@
 """Translates a service of a Compose project into a service of a stack file.
 
-``docker compose config`` adds defaults, cleans paths and sorts lists. Where ``docker stack deploy`` does not, the form
+``docker compose config`` adds defaults and cleans paths. Where ``docker stack deploy`` does not, the form
 in the file is restored, so that both commands send the same spec and neither restarts the other's tasks.
 """
 
@@ -18,7 +18,7 @@ from backends.change.spec import Spec
 
 _UNCHANGED = (
     *("image", "hostname", "user", "working_dir", "labels", "init", "isolation", "read_only", "tty", "stdin_open"),
-    *("stop_signal", "stop_grace_period", "sysctls"),
+    *("stop_signal", "stop_grace_period", "sysctls", "ulimits"),
 )
 _SETS = ("cap_add", "cap_drop", "dns", "dns_search")
 #: Keys that Compose has already applied.
@@ -43,13 +43,11 @@ def translate_service(service: ModelSection, file_format: StackFormat, awaited: 
     _network_mode(service)
     return {
         **result,
-        **_take_if_supported(service, "oom_score_adj", features.OOM_SCORE, file_format),
         **deploy_keys(service, awaited),
         "credential_spec": service.child("credential_spec").take("config", "file", "registry"),
         "environment": dict(_environment(service.child("environment"))),
-        "extra_hosts": _extra_hosts(service),
-        "ulimits": {name: _ulimit(limit) for name, limit in service.pop("ulimits", {}).items()},
-        "ports": _unique(port for entry in service.entries("ports") for port in _ports(entry)),
+        "extra_hosts": _unique(re.sub(r"^([^=:]*)=", r"\1:", host) for host in service.pop("extra_hosts", ())),
+        "ports": _unique(map(_port, service.entries("ports"))),
         "volumes": [_mount(entry, file_format) for entry in service.entries("volumes")],
         "networks": {entry.key: _attachment(entry, file_format) for entry in service.entries("networks")},
         "secrets": [_file_reference(entry, "/run/secrets/") for entry in service.entries("secrets")],
@@ -112,52 +110,31 @@ def _environment(section: ModelSection) -> Iterator[tuple[str, str | None]]:
         yield (f"{name}=", None) if value == "" else (name, value)
 
 
-def _extra_hosts(service: ModelSection) -> list[str]:
-    hosts = service.pop("extra_hosts", ())
-    texts = [f"{name}:{address}" for name, address in hosts.items()] if isinstance(hosts, dict) else hosts
-    entries = sorted({re.sub(r"^([^=:]*)=", r"\1:", text) for text in texts})
-    if len(entries) < 2:
-        return entries
-    written = "\n".join(service.lines("extra_hosts"))
-
-    def place(entry: str) -> int:
-        name, _, address = map(re.escape, entry.partition(":"))
-        match = re.search(rf"(?<![\w.-]){name}[:=]({address}(?![\w.:])|\$)", written)
-        return match.start() if match else len(written)
-
-    return sorted(entries, key=place)
-
-
-def _ulimit(limit: int | Spec) -> int | Spec:
-    return {"soft": 0, "hard": 0} | limit if isinstance(limit, dict) else limit
-
-
-def _ports(entry: ModelSection) -> list[Spec]:
+def _port(entry: ModelSection) -> Spec:
     port = entry.take("target", "protocol", "mode")
     if entry.is_written("target"):
-        defaults = {"protocol": "tcp", "mode": "ingress"}
-        port = {key: value for key, value in port.items() if value != defaults.get(key) or entry.is_written(key)}
+        port = {key: value for key, value in port.items() if entry.is_written(key)}
     published, address = str(entry.pop("published", "")), entry.pop("host_ip", "")
+    # The loader has expanded ranges. The ports of a range get equal notes, which are merged.
+    written = entry.text("published") or entry.text()
+    ports = re.search(r"(\d+-\d+)(?::\d+(-\d+)?(/\w+)?)?$", written)
+    label = f"port {ports[1] if ports else published or port.get('target')}"
     if address not in ("", "0.0.0.0", "::"):
         where = "its node" if port.get("mode") == "host" else "all nodes"
-        message = f"is OPEN on all addresses of {where}, not only {address}"
-        entry.note("host_ip", message, serious=True, label=f"port {published or port.get('target')}")
-    if not published:
-        return [port]
-    match = re.fullmatch(r"(\d{1,5})(?:-(\d{1,5}))?", published)
-    numbers = range(int(match[1]), int(match[2] or match[1]) + 1) if match else range(0)
-    if not numbers or numbers[-1] > 65535:
+        entry.note("host_ip", f"is OPEN on all addresses of {where}, not only {address}", serious=True, label=label)
+    if ports and published and not ports[2]:
+        entry.note("published", "publishes the whole range, not one port", translated=True, label=label)
+    if published.isdecimal() and int(published) <= 65535:
+        port["published"] = int(published)
+    elif published:
         entry.fail("published", f"publishes the invalid port {published}", "use a number up to 65535")
-        return []
-    if len(numbers) > 1:
-        entry.note("published", "publishes the whole range, not one port", translated=True, label=f"port {published}")
-    return [port | {"published": number} for number in numbers]
+    return port
 
 
 def _mount(entry: ModelSection, file_format: StackFormat) -> Spec:
     mount = entry.take("type", "source", "target", "read_only", "consistency")
     kind, target = mount.get("type"), mount.get("target", "")
-    if re.search(rf"""{re.escape(target)}/(:[\w,]+)?["']?\s*([,\]}}#]|$)""", next(entry.lines("target"), "")):
+    if re.search(rf"(^|:){re.escape(target)}/(:[\w,]+)?$", entry.text("target") or entry.text()):
         mount["target"] += "/"
     if kind in ("bind", "npipe"):
         is_written, options = entry.is_written("bind"), entry.child("bind")
@@ -190,6 +167,4 @@ def _file_reference(entry: ModelSection, default_folder: str) -> Spec:
     reference = entry.take("source", "target", "uid", "gid", "mode")
     if reference.get("target") == default_folder + reference["source"] and not entry.is_written("target"):
         del reference["target"]
-    if isinstance(reference.get("mode"), str):
-        reference["mode"] = int(reference["mode"], 8)
     return reference

@@ -14,16 +14,14 @@ from typing import Any
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand
 from backends.change.compose.cli_features import StackFormat
-from backends.change.compose.dependencies import COMPLETED, read_dependencies
+from backends.change.compose.dependencies import read_dependencies
 from backends.change.compose.project import Project, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
 from backends.change.plan_summary import FileNote
 from backends.change.spec import Spec
+from backends.change.stack.order import COMPLETED
 
-#: Swarm's rule for the names of services and networks.
-_DNS_NAME = re.compile(r"(?=.{1,63}$)[A-Za-z0-9]([\w-]*[A-Za-z0-9])?", re.ASCII)
-_DATA_NAME = re.compile(r"(?=.{1,64}$)[A-Za-z0-9]([\w.-]*[A-Za-z0-9])?", re.ASCII)
 #: Drivers whose networks exist on one node, unless they are created with ``--scope swarm``.
 _LOCAL_DRIVERS = ("macvlan", "ipvlan", "host", "none", "null")
 #: Characters that JSON allows in a string, but YAML rejects or reads as a line break.
@@ -38,10 +36,7 @@ def translate(project: Project, env: CommandEnvironment) -> StackFile:
     sections = root.entries("services")
     graph = read_dependencies(sections)
     awaited = {name for edges in graph.values() for name, condition in edges.items() if condition == COMPLETED}
-    services = {}
-    for section in sections:
-        _check_name(section, f"{project.name}_{section.key}", _DNS_NAME)
-        services[section.key] = translate_service(section, file_format, section.key in awaited)
+    services = {section.key: translate_service(section, file_format, section.key in awaited) for section in sections}
     joined = {name for service in services.values() for name in service["networks"] or ("default",)}
     file: Spec = {
         "version": file_format.version,
@@ -89,13 +84,6 @@ def _escaped(value: Any) -> Any:
     return value.replace("$", "$$") if isinstance(value, str) else value
 
 
-def _check_name(section: ModelSection, name: str, rule: re.Pattern[str]) -> None:
-    if not rule.fullmatch(name):
-        allowed = "63 letters, digits, - and _" if rule is _DNS_NAME else "64 letters, digits, -, _ and ."
-        fix = f"use at most {allowed}, with a letter or digit at each end"
-        section.fail("name", f"would be named {name}, which Swarm does not allow", fix)
-
-
 def _identity(section: ModelSection) -> Spec:
     """Takes the name that a network, volume, secret or config has in the swarm, and whether it is external."""
     if section.pop("external"):
@@ -111,7 +99,6 @@ def _network(section: ModelSection, joined: bool) -> Spec:
             section.note("", "has no effect; no service joins it")
     if not joined or "external" in network:
         return network
-    _check_name(section, network["name"], _DNS_NAME)
     network |= section.take("driver", "internal", "attachable", "labels")
     if network.get("driver") == "bridge":
         network["driver"] = "overlay"
@@ -122,8 +109,9 @@ def _network(section: ModelSection, joined: bool) -> Spec:
             fix = f"use external: true and name: {'host' if network['driver'] == 'host' else 'none'}"
         section.fail("driver", f"has the driver {network['driver']}, which a stack cannot create for services", fix)
     options = section.child("driver_opts")
-    network["driver_opts"] = options.take(*options.values)
-    for key, value in network["driver_opts"].items() if network.get("driver", "overlay") == "overlay" else ():
+    if given := options.take(*options.values):
+        network["driver_opts"] = given
+    for key, value in given.items() if network.get("driver", "overlay") == "overlay" else ():
         if key == "encrypted" and str(value).lower() in ("false", "0", "no", "off"):
             options.note(key, "ENCRYPTS with any value; remove the key", serious=True, label=key)
         elif key.startswith("com.docker.network.bridge."):
@@ -144,7 +132,6 @@ def _data_object(section: ModelSection) -> Spec:
     definition = _identity(section)
     if "external" in definition:
         return definition
-    _check_name(section, definition["name"], _DATA_NAME)
     definition |= section.take("labels", "template_driver")
     if section.path[0] == "secrets" and "driver" in section.values:
         return definition | section.take("driver", "driver_opts")
