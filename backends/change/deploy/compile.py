@@ -79,14 +79,14 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     )
 
 
-def _located(project: Project, message: str) -> FlagError:
+def _located(project: Project, message: str, key: str = "") -> FlagError:
     """Converts an error message of the docker CLI or the engine to an error at its place in the user's files."""
     error = locate_cli_error(message, ())
     words = [word.strip('":,') for word in error.message.split()]
-    path: tuple[str, ...] = ()
+    path: tuple[str | int, ...] = ()
     for kind, name in pairwise(words):
-        for key, entry in as_object(project.model.get(f"{kind}s")).items():
-            if not path and name in (key, f"{project.name}_{key}", as_object(entry).get("name")):
-                path = (f"{kind}s", key)
+        for own, entry in as_object(project.model.get(f"{kind}s")).items():
+            if not path and name in (own, f"{project.name}_{own}", as_object(entry).get("name")):
+                path = (f"{kind}s", own, *(int(part) if part.isdecimal() else part for part in key.split(".") if part))
     path = path or next((tuple(word.split(".")) for word in words if word.partition(".")[0] in project.model), ())
     return replace(error, message=redacted_text(error.message), file=project.locate(*path) if path else None)

@@ -68,18 +68,21 @@ class Inspector:
         key = ("" if node_id == self.snapshot.node_id else node_id, path)
         if key not in self._responses:
             try:
-                self._responses[key] = await (self._remote(*key) if key[0] else self.engine.call("GET", path))
+                self._responses[key] = await self.call("GET", path, node_id)
             except NotFound:
                 self._responses[key] = None
         return self._responses[key]
 
-    async def _remote(self, node_id: str, path: str) -> Any:
+    async def call(self, method: str, path: str, node_id: str = "", body: Spec | None = None) -> Any:
+        """Sends a request that changes nothing to a node's engine, without caching. Raises ``BackendError``."""
+        if node_id in ("", self.snapshot.node_id):
+            return await self.engine.call(method, path, body=body)
         node = self.snapshot.nodes.get(node_id)
         if self._engine_of is None or node is None or node.state == "down" or node_id in self._timed_out:
             raise Unreachable("The node is not connected.")
         try:
             async with asyncio.timeout(NODE_TIMEOUT):
-                return await (await self._engine_of(node_id)).call("GET", path)
+                return await (await self._engine_of(node_id)).call(method, path, body=body)
         except TimeoutError:
             self._timed_out.add(node_id)
             raise Unreachable("The node did not respond in time.") from None

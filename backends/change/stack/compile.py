@@ -11,9 +11,10 @@ import base64
 import json
 import os
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import Protocol
 from urllib.parse import parse_qsl
 
 from backends import folders
@@ -27,7 +28,7 @@ from backends.change.request import render
 from backends.change.service.changes import changes
 from backends.change.service.check import taken_ports
 from backends.change.spec import Spec, as_object, nested
-from backends.change.stack.compose_file import blame_missing_variables, locate_cli_error, variable_warnings
+from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
 from backends.change.stack.last_deploy import LastDeploy, deploy_record, load_deploy, save_deploy
 from backends.change.stack.limits import check_referenced_files, checked_file
@@ -36,6 +37,7 @@ from backends.change.stack.relay import CliRequest, docker_cli, run_docker
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job
+from backends.change.stack.validity import objections
 from backends.change.steps import Lookup, Recorder, filters, image_segments, query, segment
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
@@ -57,8 +59,12 @@ _NO_CLI = (
 )
 
 
-Locate = Callable[[str], FlagError]
-"""Converts an error message of the docker CLI or the engine to an error at its place in the Compose files."""
+class Locate(Protocol):
+    def __call__(self, message: str, key: str = "") -> FlagError:
+        """Converts an error message of the docker CLI or the engine to an error at its place in the Compose files.
+
+        ``key`` is the dotted path of the offending key below the service that the message names, if known.
+        """
 
 
 class CliResponder:
@@ -166,18 +172,15 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
     files = [checked_file(path, content, env.environ) for path, content in contents]
     for file in files:
         check_referenced_files(file, os.path.dirname(env.absolute(paths[0])))
-
-    def locate(message: str) -> FlagError:
-        return _redacted(blame_missing_variables(locate_cli_error(message, files, env.environ), env.environ))
-
-    responder = await intercept(request, recorder, env, paths, stdin, locate)
-    recorder.warnings += [text for file in files for text in variable_warnings(file, env.environ)]
+    hints = DeployHints(request, files, env)
+    responder = await intercept(request, recorder, env, paths, stdin, hints.error)
+    recorder.warnings += hints.warnings()
     try:
         state = await read_stack(recorder.engine, request.name)
     except ApiError as error:  # a proxy may forbid listing configs, which docker does not need
         recorder.warnings.append(f"No revision is recorded: {error}")
         state = None
-    await record_writes(request, responder, recorder, env, locate, state)
+    await record_writes(request, responder, recorder, env, hints.error, state)
     if state is not None and (state.revisions or any(not step.reads for step in recorder.steps)):
         specs = (call.body for call in responder.writes if call.path.startswith("/services/") and call.body)
         plan_revision(recorder, state, "docker stack deploy", state.data.depends_on, declared_by(map(as_object, specs)))
@@ -248,6 +251,8 @@ async def record_writes(
     last = LastDeploy() if recorded else load_deploy(env.state, await swarm_id(recorder), request.name)
     listed = await recorder.list("/networks")
     networks = await _network_ids(recorder, listed, responder.writes)
+    created = [call for call in responder.writes if call.path.endswith("/create")]
+    _check_values(request, created, listed, recorder.api_version, locate)
 
     # Specs by ID, as they will be when the next write is sent.
     services = {service["ID"]: as_object(service["Spec"]) for service in await recorder.list("/services")}
@@ -290,6 +295,7 @@ async def record_writes(
             checkable = _without_new(after, networks) if kind == "service" else body
             objection = await recorder.validate_update(kind, id, checkable)
             if objection:
+                _check_values(request, [call] if kind == "service" else [], listed, recorder.api_version, locate)
                 text = f"service {name.removeprefix(f'{request.name}_')}: {objection}" if kind == "service" else ""
                 changed = "only updates to Labels" in objection
                 text = (
@@ -362,6 +368,21 @@ async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Seque
     return ids
 
 
+def _check_values(
+    request: StackDeploy, writes: Sequence[CliRequest], networks: Sequence[Spec], api_version: str, locate: Locate
+) -> None:
+    """Raises ``BadCommand`` with every value in these requests that the engine would reject."""
+    ingress = next((str(network["Name"]) for network in networks if network.get("Ingress")), "")
+    errors = []
+    for call in writes:
+        kind, body = call.path.split("/")[1].removesuffix("s"), as_object(call.body)
+        name = str(body.get("Name")).removeprefix(f"{request.name}_" if kind == "service" else "")
+        for each in objections(kind, body, api_version, ingress):
+            errors.append(replace(locate(f"{kind} {name}: {each.message}", each.key), suggestion=each.suggestion))
+    if errors:
+        raise BadCommand(*sorted(errors, key=lambda error: error.file.line if error.file else 0))
+
+
 def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec], locate: Locate) -> None:
     """Rejects a new service whose published port is in use.
 
@@ -369,7 +390,7 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
     """
     name = str(body["Name"]).removeprefix(f"{request.name}_")
     errors = [
-        replace(locate(f"service {name}: {conflict.message}"), suggestion=conflict.suggestion)
+        replace(locate(f"service {name}: {conflict.message}", "ports"), suggestion=conflict.suggestion)
         for conflict in taken_ports(body, services)
     ]
     if errors:
@@ -399,10 +420,6 @@ def _without_new(after: Spec, networks: dict[str, str]) -> Spec:
         for field in ("Secrets", "Configs")
     }
     return {**after, "TaskTemplate": {**task, "Networks": existing, "ContainerSpec": {**container, **files}}}
-
-
-def _redacted(error: FlagError) -> FlagError:
-    return replace(error, message=redacted_text(error.message))
 
 
 async def swarm_id(lookup: Recorder) -> str:

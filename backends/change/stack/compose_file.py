@@ -8,12 +8,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import islice
 from pathlib import Path
 
 import yaml
 
 from backends.change.cli.flag_error import FilePosition, FlagError, did_you_mean
+from backends.change.stack.yaml_tree import entry_at, follow, matching_keys, member, pairs, scalars
+from backends.quoting import command_line
 from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 from backends.state.wording import listing
 
@@ -27,10 +30,9 @@ _MESSAGES = (
     r"invalid (?P<part>image) reference for service (?P<service>\S+):",
     r"ompose file contains unsupported options:\s+(?P<field>\w+)",
     r'service "?(?P<service>[^\s"]+?)"?: undefined \w+ "(?P<value>.+?)"',
-    r"service (?P<service>\S+): (?:secret|config) not found: (?P<value>\S+)",
-    r"(?:network|secret|config) \"(?P<value>.+?)\" is declared as external",
-    r"(?:secret|config) not found: (?P<value>\S+)",
-    r"(?P<kind>secret|config) (?P<value>\S+) already exists with different content",
+    r"(?P<kind>network|secret|config) \"(?P<object>.+?)\" is declared as external",
+    r"(?P<kind>secret|config) not found: (?P<object>\S+)",
+    r"^(?P<kind>network|secret|config) (?P<object>\S+?)(?::| already exists with different content)",
     r"(?:open|stat) (?P<file>.+?): ",
     r"error decoding '(?P<field>[\w.]+)'|'(?P<field2>[\w.]+)' invalid",
     r"service (?P<service>\S+): ",
@@ -72,10 +74,19 @@ _MAX_WARNINGS = 50
 _TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ComposeFile:
     path: str
     text: str
+
+    @cached_property
+    def root(self) -> yaml.Node | None:
+        """The parsed file; ``None`` if it is empty or is not valid YAML."""
+        try:
+            root: yaml.Node | None = yaml.compose(self.text, LOADER)
+        except yaml.YAMLError:
+            return None
+        return root
 
     def position(self, node: yaml.Node) -> FilePosition:
         return self.at(node.start_mark.line + 1, node.start_mark.column)
@@ -113,9 +124,9 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
     text = " ".join(message.split()).removeprefix("Error: ")
     if len(text) > _MAX_SHOWN:
         text = f"{text[: _MAX_SHOWN // 2]}…{text[-_MAX_SHOWN // 2 :]}"
-    for file in files:
+    for file in sorted(files, key=lambda file: (file.root is not None, not _mentions(text, file))):
         try:
-            root = yaml.compose(file.text, LOADER)
+            root = file.root or yaml.compose(file.text, LOADER)
         except yaml.MarkedYAMLError as error:
             # The parser's position is exact; the CLI's line may be off by one.
             mark = error.problem_mark or error.context_mark
@@ -145,6 +156,12 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
     return FlagError(_clean_message(text), "compose-file", suggestion=_hint({}, text))
 
 
+def _mentions(message: str, file: ComposeFile) -> bool:
+    """Returns whether a file has the very key that an error is about, and not just one of its parents."""
+    named = re.match(r"(\S+?):? (?:Additional property (\S+))?", message)
+    return named is not None and entry_at(file.root, ".".join(filter(None, named.groups()))) is not None
+
+
 def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]) -> yaml.Node | None:
     """Finds the ``volumes`` entry of a compose file that caused the docker CLI's error ``message``.
 
@@ -157,8 +174,8 @@ def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]
     def interpolated(use: re.Match[str]) -> str:
         return use[0] if use["more"] else environ.get(use["bare"] or use["name"] or "", "")
 
-    for _, service in _pairs(_member(root, "services")):
-        entry, _ = _follow(service, f"volumes.{bad['index']}")
+    for _, service in pairs(member(root, "services")):
+        entry, _ = follow(service, f"volumes.{bad['index']}")
         if isinstance(entry, yaml.ScalarNode) and _VARIABLE.sub(interpolated, entry.value) == (bad["spec"] or ""):
             return entry
     return None
@@ -192,7 +209,7 @@ def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -
     quoted = _BAD_DOLLAR.search(message)
     if quoted is None or root is None or _REQUIRED.search(message):
         return None
-    section, name = _follow(root, quoted["path"])
+    section, name = follow(root, quoted["path"])
     for key, node, shown in _values(section, name.value if isinstance(name.value, str) else ""):
         if shown != node.value and "$" in _VARIABLE.sub(lambda use: "" if _is_complete(use) else "$", node.value):
             text = f"The value of {key} has a $ that does not start a variable"
@@ -264,7 +281,19 @@ def _syntax(error: yaml.MarkedYAMLError, file: ComposeFile) -> str:
     return "the file ends unexpectedly" if at_end else ""
 
 
+def _creation_hint(message: str) -> str:
+    """Returns the fix for the docker CLI's error about an external network, secret or config, or ``""``."""
+    if network := re.search(r'network "(.+?)" is declared as external', message):
+        create = command_line("docker network create --driver overlay --attachable", network[1])
+        return f"use another name, or remove it and run {create}" if "right scope" in message else f"run {create}"
+    if missing := re.search(r"(secret|config) not found: (\S+)", message):
+        return f"run {command_line('docker', missing[1], 'create', missing[2], 'FILE')}"
+    return ""
+
+
 def _hint(named: Mapping[str, str], text: str) -> str:
+    if creation := _creation_hint(text):
+        return creation
     if "key" in named and "Additional property" in text:
         near = did_you_mean(named["key"], _SERVICE_KEYS if "path" in named else _TOP_KEYS)
         return near if near.startswith("did") else "remove it: docker stack does not support it"
@@ -286,74 +315,29 @@ def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.
     """
     field = named.get("field") or named.get("field2")
     if field:
-        return next(_each(root, ["services", "*", *field.split(".")]), None)
+        return next(matching_keys(root, ["services", "*", *field.split(".")]), None)
+    if "object" in named:
+        return _declaration(member(root, f"{named['kind']}s"), named["object"])
     if "file" in named:
         folder = Path(file.path).parent
-        return next((n for n in _scalars(root) if named["file"] in (n.value, str(folder / n.value))), None)
+        return next((n for n in scalars(root) if named["file"] in (n.value, str(folder / n.value))), None)
     at = f"services.{named['service']}" if "service" in named else named.get("path", "")
     at = f"{at}.{named['part']}" if "part" in named else at
-    at = f"{named['kind']}s" if "kind" in named else at
-    node, key = _follow(root, at)
+    node, key = follow(root, at)
     if "value" in named:
-        return next((n for n in _scalars(node) if named["value"].endswith(n.value)), key if at else None)
+        return next((n for n in scalars(node) if named["value"] == n.value), key if at else None)
     if "key" in named:
-        return next((k for k, _ in _pairs(node) if k.value == named["key"]), None)
+        return next((k for k, _ in pairs(node) if k.value == named["key"]), None)
     return key if at and key is not root else None
 
 
-def _pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]]:
-    """Yields a mapping's own (key, value) pairs, then those from YAML merge keys."""
-    if not isinstance(node, yaml.MappingNode):
-        return
-    yield from ((key, value) for key, value in node.value if isinstance(key.value, str) and key.value != "<<")
-    for key, value in node.value:
-        if key.value == "<<":
-            for source in value.value if isinstance(value, yaml.SequenceNode) else [value]:
-                yield from _pairs(source)
-
-
-def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
-    """Looks up a dotted path, such as ``services.web.image``, and returns the YAML nodes (value, key).
-
-    If only the start of the path exists, returns the deepest entry found. Keys may themselves contain dots.
-    """
-    key = node
-    while path:
-        if isinstance(node, yaml.SequenceNode):
-            index, _, path = path.partition(".")
-            if not index.isdecimal() or int(index) >= len(node.value):
-                break
-            node = key = node.value[int(index)]
-            continue
-        fits = [(k, v) for k, v in _pairs(node) if path == k.value or path.startswith(f"{k.value}.")]
-        if not fits:
-            break
-        key, node = max(fits, key=lambda pair: len(pair[0].value))
-        path = path[len(key.value) + 1 :]
-    return node, key
-
-
-def _each(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
-    """Yields the YAML keys below ``node`` that match ``path``, in which ``*`` matches any key.
-
-    Case and underscores are ignored, because docker CLI errors use Go field names: ``StopSignal`` matches
-    ``stop_signal``.
-    """
-    for key, value in _pairs(node):
-        if path[0] == "*" or key.value.replace("_", "").lower() == path[0].replace("_", "").lower():
-            if len(path) == 1:
-                yield key
-            else:
-                yield from _each(value, path[1:])
-
-
-def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
-    if isinstance(node, yaml.ScalarNode):
-        yield node
-    elif node is not None:
-        for child in node.value:
-            for part in child if isinstance(child, tuple) else (child,):
-                yield from _scalars(part)
+def _declaration(section: yaml.Node | None, name: str) -> yaml.Node | None:
+    """Returns the key that declares the network, secret or config that is called ``name`` in the swarm."""
+    keys = [key for key, value in pairs(section) if name in (key.value, *(each.value for each in scalars(value)))]
+    keys += sorted((key for key, _ in pairs(section) if name.endswith(f"_{key.value}")), key=lambda k: -len(k.value))
+    # The name may come from a variable.
+    keys += [key for key, value in pairs(section) if any("$" in each.value for each in scalars(value))]
+    return next(iter(keys), None)
 
 
 def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
@@ -371,7 +355,7 @@ def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator
 
 
 def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
-    root, lines = _root(file), file.text.splitlines()
+    root, lines = file.root, file.text.splitlines()
     # Keys and comments have no variables; an alias is the same node again.
     values: dict[yaml.ScalarNode, tuple[str, str]] = {}
     for key, node, shown in _values(root) if "$" in file.text else ():
@@ -397,20 +381,20 @@ def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterato
                 has_warned = True
                 problem = f"a $ in {key} starts a variable that is not set, and becomes empty"
                 yield f"Line {number + 1}: {problem}; {_ESCAPE_DOLLAR}."
-    for service, name, entry in _empty_variables(root):
+    for service, name, entry in empty_variables(root):
         if environ.get(name):
             subject = f"Line {entry.start_mark.line + 1}: {name} of {service}"
             yield f"{subject} is empty: docker takes its value from your environment."
 
 
-def _empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.Node]]:
+def empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.Node]]:
     """Yields (service, name, YAML node) for each ``environment`` entry without a value, in mapping or list syntax."""
-    for name, service in _pairs(_member(root, "services")):
-        environment = _member(service, "environment")
-        for key, value in _pairs(environment):
+    for name, service in pairs(member(root, "services")):
+        environment = member(service, "environment")
+        for key, value in pairs(environment):
             if value.value == "" or value.tag.endswith(":null"):
                 yield name.value, key.value, key
-        for item in _scalars(environment) if isinstance(environment, yaml.SequenceNode) else ():
+        for item in scalars(environment) if isinstance(environment, yaml.SequenceNode) else ():
             variable, _, text = item.value.partition("=")
             if not text:
                 yield name.value, variable, item
@@ -426,19 +410,7 @@ def referenced_files(file: ComposeFile) -> Iterator[yaml.ScalarNode]:
     """Yields the YAML nodes that name other files for the docker CLI to read: ``env_file``, and ``file`` of secrets and
     configs.
     """
-    root = _root(file)
+    root = file.root
     for section, key in (("services", "env_file"), ("secrets", "file"), ("configs", "file")):
-        for _, entry in _pairs(_member(root, section)):
-            yield from _scalars(_member(entry, key))
-
-
-def _root(file: ComposeFile) -> yaml.Node | None:
-    try:
-        root: yaml.Node | None = yaml.compose(file.text, LOADER)
-    except yaml.YAMLError:
-        return None
-    return root
-
-
-def _member(node: yaml.Node | None, name: str) -> yaml.Node | None:
-    return next((value for key, value in _pairs(node) if key.value == name), None)
+        for _, entry in pairs(member(root, section)):
+            yield from scalars(member(entry, key))

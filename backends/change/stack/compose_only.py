@@ -1,0 +1,145 @@
+"""Recognizes the parts of the Compose specification that ``docker stack deploy`` refuses or misreads.
+
+What docker refuses depends on the version of its CLI, so a refusal is explained only after the CLI has reported it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+import yaml
+
+from backends.change.cli.flag_error import FlagError
+from backends.change.stack.compose_file import ComposeFile
+from backends.change.stack.yaml_tree import all_nodes, entry_at, matching_keys, scalars
+
+#: The keys that only the specification has, by a pattern for the path of their parent.
+_KEYS = {
+    r"": "name include models",
+    r"services\.[^.]+": (
+        "annotations attach blkio_config cgroup cpu_count cpu_percent cpu_period cpu_rt_period cpu_rt_runtime cpus "
+        "develop device_cgroup_rules dns_opt gpus group_add label_file mem_reservation mem_swappiness models "
+        "oom_kill_disable oom_score_adj pids_limit platform post_start pre_stop profiles provider pull_policy "
+        "pull_refresh_after runtime scale storage_opt use_api_socket uts"
+    ),
+    r"services\..+\.build": (
+        "additional_contexts cache_to dockerfile_inline entitlements extra_hosts isolation no_cache platforms "
+        "privileged provenance pull sbom secrets ssh tags ulimits"
+    ),
+    r"services\..+\.healthcheck": "start_interval",
+    r"services\..+\.ports\.\d+": "app_protocol host_ip name",
+    r"services\..+\.networks\..+": "driver_opts gw_priority interface_name link_local_ips mac_address priority",
+    r"services\..+\.volumes\.\d+(\.\w+)?": "create_host_path image labels mode recursive selinux subpath",
+    r"services\..+\.resources\.\w+": "devices pids",
+    r"networks\..+\.ipam.*": "aux_addresses gateway ip_range options",
+    r"networks\..+": "enable_ipv4 enable_ipv6",
+    r"(secrets|configs)\..+": "content environment",
+}
+#: For these keys of a service, the CLI says only that the file has "forbidden properties".
+_FORBIDDEN = (
+    *("extends", "mem_limit", "memswap_limit", "cpu_quota", "cpu_shares", "cpuset"),
+    *("volume_driver", "volumes_from"),
+)
+#: What to write for docker instead of a key.
+_INSTEAD = {
+    "name": "remove it",
+    "include": "give each included file with -c",
+    "extends": "use a YAML anchor",
+    "mem_limit": "use deploy.resources.limits.memory",
+    "mem_reservation": "use deploy.resources.reservations.memory",
+    "cpus": "use deploy.resources.limits.cpus",
+    "pids_limit": "use deploy.resources.limits.pids",
+    "scale": "use deploy.replicas",
+    "pull_policy": "remove it",
+    "content": "use file:",
+    "environment": "use file:",
+}
+_TAGS = ("!reset", "!override")
+_ALTERNATIVE_VALUE = re.compile(r"\$\{\w+:?\+")
+_NESTED_VARIABLE = re.compile(r"\$\{\w+:?[-?][^}$]*\$[{\w]")
+
+
+def compose_only_error(message: str, files: Sequence[ComposeFile], deploy: str) -> FlagError | None:
+    """Explains the docker CLI's error ``message`` if its cause is a feature that only Compose has.
+
+    ``deploy`` is the suggestion to use ``dnet-tui deploy``.
+    """
+    for file in files:
+        for node, feature, instead in _causes(message, file.root):
+            text = f"docker stack deploy does not support {feature}, which is part of the Compose specification"
+            fix = f"{deploy}, or {instead}" if instead else deploy
+            return FlagError(text, "compose-file", suggestion=fix, file=file.position(node))
+    return None
+
+
+def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, str, str]]:
+    """Yields (node, feature, what docker accepts instead) for the features that explain an error."""
+    if root is None:
+        return
+    if "forbidden properties" in message:
+        for key in (key for name in _FORBIDDEN for key in matching_keys(root, ["services", "*", name])):
+            yield key, key.value, _INSTEAD.get(key.value, "")
+    elif extra := re.search(r"(?:\(root\)|(\S+)) Additional property (\S+) is not allowed", message):
+        parent, name = extra[1] or "", extra[2]
+        known = any(re.fullmatch(path, parent) and name in keys.split() for path, keys in _KEYS.items())
+        if (known or name.startswith("x-")) and (entry := entry_at(root, f"{parent}.{name}".lstrip("."))):
+            yield entry[1], name if known else f"{name} in this place", _INSTEAD.get(name, "")
+    elif typed := re.search(r"(\S+) must be an? (.+)", message):
+        if (entry := entry_at(root, typed[1])) and (form := _form(typed[1], entry[0], typed[2])):
+            yield entry[1], *form
+    elif "invalid interpolation format" in message and _ALTERNATIVE_VALUE.search(message):
+        for node in scalars(root):
+            if _ALTERNATIVE_VALUE.search(node.value.replace("$$", "")):
+                yield node, "${NAME:+value}", ""
+    elif re.search(r"unsupported Compose file version: 2", message) and (entry := entry_at(root, "version")):
+        yield entry[1], "the version 2 format", 'write version: "3.8"'
+
+
+def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
+    """Returns (feature, what docker accepts instead) for a value of a type that only Compose accepts."""
+    name = next(part for part in reversed(path.split(".")) if not part.isdecimal())
+    if node.tag in _TAGS:
+        return node.tag, ""
+    if isinstance(node, yaml.MappingNode):
+        return {
+            "depends_on": ("depends_on with conditions", "write a list of names, which docker ignores"),
+            "env_file": ("env_file with path and required", "write only the path"),
+        }.get(name)
+    if not isinstance(node, yaml.ScalarNode):
+        return ("a list of addresses for one host", "") if ".extra_hosts." in path else None
+    kind = node.tag.rpartition(":")[2]
+    if name == "published" and re.fullmatch(r"\d+-\d+", node.value):
+        return "a range in published", "use the short syntax"
+    if kind == "str" and "string" not in expected and re.fullmatch(r"[\d.]+|true|false", node.value):
+        return (f"a string for {name}", "remove the quotes") if re.match("integer|number|boolean", expected) else None
+    if kind == "bool" and expected.startswith("string, number"):
+        return f"true or false as the value of {name}", "put it in quotes"
+    if kind in ("int", "float") and name in ("cpus", "memory"):
+        return f"a number for {name}", "put it in quotes"
+    if kind == "str" and name == "size":
+        return "a unit in size", "write the number of bytes"
+    return None
+
+
+def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | None:
+    """Explains the error for a service that has ``build`` but no ``image``."""
+    named = re.search(r"service (\S+): (?:no image specified|.*image reference must be provided)", message)
+    for file in files:
+        if named and (entry := entry_at(file.root, f"services.{named[1]}.build")):
+            text = f"service {named[1]} has build but no image, and Swarm does not build images"
+            fix = "add image: REGISTRY/NAME, then run docker compose build --push"
+            return FlagError(text, "compose-file", suggestion=fix, file=file.position(entry[1]))
+    return None
+
+
+def misread_features(file: ComposeFile) -> Iterator[str]:
+    """Yields the first use of each feature that docker accepts but reads differently from Compose."""
+    found: dict[str, yaml.Node] = {}
+    for node in all_nodes(file.root) if "!" in file.text or "${" in file.text else ():
+        if node.tag in _TAGS:
+            found.setdefault(f"ignores {node.tag}, and takes what follows as an ordinary value", node)
+        elif isinstance(node.value, str) and _NESTED_VARIABLE.search(node.value.replace("$$", "")):
+            found.setdefault("does not expand a variable inside the default of another", node)
+    for problem, node in found.items():
+        yield f"Line {node.start_mark.line + 1}: docker stack deploy {problem}."

@@ -1,0 +1,142 @@
+"""Explains where ``docker stack deploy`` treats a file differently from Compose, and offers ``dnet-tui deploy``."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import FilePosition, FlagError
+from backends.change.stack.compose_file import (
+    ComposeFile,
+    blame_missing_variables,
+    empty_variables,
+    locate_cli_error,
+    variable_warnings,
+)
+from backends.change.stack.compose_only import compose_only_error, misread_features, unbuilt_image
+from backends.change.stack.invisible import invisible_cause, invisible_warnings
+from backends.change.stack.requests import StackDeploy
+from backends.change.stack.yaml_tree import entry_at, scalars
+from backends.quoting import command_line
+from backends.redaction import redacted_text
+from backends.state.wording import listing
+
+#: An assignment in an env file. A quoted value may span lines.
+_ASSIGNMENT = re.compile(
+    r"""^[ \t]*+(?:export[ \t]++)?(\w++)[ \t]*+[=:][ \t]*+("(?:\\.|[^"\\])*+"|'[^']*+'|[^\r\n]*+)""",
+    re.MULTILINE | re.DOTALL,
+)
+_USE = re.compile(r"\$\$|\$\{?([_a-zA-Z]\w*)")
+
+
+@dataclass(frozen=True, slots=True)
+class DeployHints:
+    """The errors and warnings about the files of one ``docker stack deploy`` command."""
+
+    request: StackDeploy
+    files: Sequence[ComposeFile]
+    env: CommandEnvironment
+
+    def error(self, message: str, key: str = "") -> FlagError:
+        """Turns an error of the docker CLI or the engine into one with the line, the cause and the fix.
+
+        ``key`` is the offending key of the service that the message names, if known.
+        """
+        message = " ".join(message.split())
+        error = compose_only_error(message, self.files, self._offer()) or unbuilt_image(message, self.files)
+        if error is None:
+            environ = self.env.environ
+            error = blame_missing_variables(locate_cli_error(message, self.files, environ), environ)
+            if key and (service := re.match(r"service (\S+):", message)):
+                error = replace(error, file=self._position(f"services.{service[1]}.{key}") or error.file)
+            if "already exists with different content" in message:
+                fix = f"to rotate it, {self._offer()}, or give it a new name in the file"
+                error = replace(error, message=f"{error.message}, which Swarm cannot change", suggestion=fix)
+            else:
+                error = invisible_cause(error, self.files) or self._with_env_file(error)
+        return replace(error, message=redacted_text(error.message))
+
+    def warnings(self) -> Iterator[str]:
+        """Yields the warnings about files that docker accepts."""
+        for path, names in self._unread().items():
+            yield f"{_not_read(path, names)}. To use it, {self._offer()}."
+        for file in self.files:
+            yield from variable_warnings(file, self.env.environ)
+            yield from invisible_warnings(file)
+            yield from (
+                f"{text} For the meaning it has in Compose, {self._offer()}." for text in misread_features(file)
+            )
+
+    def _position(self, path: str) -> FilePosition | None:
+        """Returns where a key is written last, or else the nearest of its parents."""
+        for file in reversed(self.files):
+            if entry := entry_at(file.root, path):
+                return file.position(entry[1])
+        return self._position(path.rpartition(".")[0]) if "." in path else None
+
+    def _with_env_file(self, error: FlagError) -> FlagError:
+        """Adds to an error that its line uses a variable from a ``.env`` file, if that is so."""
+        line = ""
+        for file in self.files:
+            if error.file is not None and error.file.path == file.path:
+                line = "".join(file.text.splitlines()[error.file.line - 1 : error.file.line])
+        used = {*_USE.findall(line), *re.findall(r"^(\w+) is not set", error.message)}
+        for path, names in self._unread().items():
+            if relevant := [name for name in names if name in used]:
+                return replace(error, message=f"{error.message}: {_not_read(path, relevant)}", suggestion=self._offer())
+        return error
+
+    def _unread(self) -> dict[str, list[str]]:
+        """Returns, for each ``.env`` file, the variables that it sets, the files use and the environment lacks."""
+        unread: dict[str, list[str]] = {}
+        for path in self._env_files():
+            known = {*self.env.environ, *(name for names in unread.values() for name in names)}
+            assigned = _assigned(self.env.absolute(path), self.env) - known
+            used = (name for file in self.files for name in _used(file)) if assigned else ()
+            if names := [name for name in dict.fromkeys(used) if name in assigned]:
+                unread[path] = names
+        return unread
+
+    def _env_files(self) -> list[str]:
+        """Returns the path of the ``.env`` beside the first file, then that in the working directory if it differs."""
+        first = self.files[0].path
+        beside = self.env.absolute(os.path.join(os.path.dirname(first), ".env"))
+        relative = os.path.relpath(beside, self.env.absolute("."))
+        return list(dict.fromkeys((beside if relative.startswith("..") else relative, ".env")))
+
+    def _offer(self) -> str:
+        """Returns the suggestion to run the ``dnet-tui deploy`` command that corresponds to this one."""
+        options, words = self.request.options, list[str]()
+        for text, file in zip(self.request.list_values("compose-file"), self.files, strict=True):
+            words += ["-c", file.path if text.startswith("~") else text]
+        beside, *others = self._env_files()
+        if others and others[0] in self._unread():
+            # Naming one env file turns off the default, and the last one takes precedence.
+            for path in (*others, beside):
+                words += ["--env-file", path] if os.path.isfile(self.env.absolute(path)) else []
+        words += [f"--{name}" for name in ("prune", "with-registry-auth") if options.flag(name)]
+        words += ["--resolve-image", options.text("resolve-image")] if "resolve-image" in options else []
+        return f"run {command_line('dnet-tui deploy', *words, self.request.name)} (:deploy in the UI)"
+
+
+def _not_read(path: str, names: Sequence[str]) -> str:
+    return f"docker stack deploy does not read {path}, which sets {listing(names, 8)}"
+
+
+def _assigned(path: str, env: CommandEnvironment) -> set[str]:
+    """Returns the names to which an env file gives a value. Returns none if it is missing or unreadable."""
+    try:
+        text = env.read_file(path).decode("utf-8-sig", "replace") if os.path.isfile(path) else ""
+    except OSError:
+        return set()
+    return {name for name, value in _ASSIGNMENT.findall(text) if value.strip() not in ("", '""', "''")}
+
+
+def _used(file: ComposeFile) -> Iterator[str]:
+    """Yields the variables that a file interpolates, or passes on to a service."""
+    for node in scalars(file.root):
+        yield from filter(None, _USE.findall(node.value))
+    yield from (name for _, name, node in empty_variables(file.root) if "=" not in node.value)

@@ -1,0 +1,72 @@
+"""Finds invisible characters in a compose file, such as the no-break spaces in text copied from a web page."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterator, Sequence
+
+from backends.change.cli.flag_error import FilePosition, FlagError
+from backends.change.stack.compose_file import ComposeFile
+from backends.change.stack.yaml_tree import scalars
+
+_CHARACTERS = "\u00a0\u00ad\u1680\u2000-\u200f\u202a-\u202f\u205f-\u2064\u2066-\u2069\u3000\ufeff"
+_INVISIBLE = re.compile(f"[{_CHARACTERS}]")
+#: An invisible character in a line's indentation or key, or directly after the key's colon.
+_IN_SYNTAX = re.compile(rf"[ -]*+(?:[\w.-]++ *+:?)?[{_CHARACTERS}]")
+#: YAML allows these nowhere, and its error has no line.
+_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f]")
+
+
+def invisible_cause(error: FlagError, files: Sequence[ComposeFile]) -> FlagError | None:
+    """Returns an error that names the invisible character behind the docker CLI's ``error``, if there is one."""
+    for file in files:
+        if control := _CONTROL.search(file.text):
+            lines = f"{file.text[: control.start()]}x".splitlines()
+            return _error(control[0], file.at(len(lines), len(lines[-1]) - 1))
+    for file in files:
+        if error.file is not None and error.file.path != file.path:
+            continue
+        line = error.file.line if error.file is not None else 0
+        # A parser notices the damage on the same line or later; other errors are reported at a key above it.
+        found = [place for place in _in_syntax(file) if file.root is not None or place[0] <= line]
+        if line and (own := _INVISIBLE.search(file.text.splitlines()[line - 1].partition(" #")[0])):
+            found.append((line, own.start(), own[0]))
+        if found:
+            number, column, character = min(found, key=lambda place: abs(place[0] - line))
+            return _error(character, file.at(number, column))
+    return None
+
+
+def invisible_warnings(file: ComposeFile) -> Iterator[str]:
+    """Yields a warning if a file that docker accepts has an invisible character where YAML syntax was meant."""
+    if first := next(_in_syntax(file), None):
+        yield f"Line {first[0]}: {_name(first[2])} is read as part of a name or value; {_fix(first[2])}."
+
+
+def _in_syntax(file: ComposeFile) -> Iterator[tuple[int, int, str]]:
+    """Yields (line, column, character) for the invisible characters that are not part of a text or a comment."""
+    if not _INVISIBLE.search(file.text):
+        return
+    texts = {
+        line
+        for node in scalars(file.root)
+        if node.style
+        for line in range(node.start_mark.line + 1, node.end_mark.line + bool(node.end_mark.column))
+    }
+    for index, line in enumerate(file.text.splitlines()):
+        if index not in texts and (match := _IN_SYNTAX.match(line)):
+            yield index + 1, match.end() - 1, match[0][-1]
+
+
+def _error(character: str, position: FilePosition) -> FlagError:
+    message = f"Column {position.column + 1} has an invisible character: {_name(character)}"
+    return FlagError(message, "compose-file", suggestion=_fix(character), file=position)
+
+
+def _name(character: str) -> str:
+    return f"a {unicodedata.name(character, 'control character').lower()} (U+{ord(character):04X})"
+
+
+def _fix(character: str) -> str:
+    return "replace it with an ordinary space" if unicodedata.category(character) == "Zs" else "delete it"

@@ -1,0 +1,124 @@
+"""The checks of ``dnet-tui deploy``, against stub engines."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from backends.change.cli.flag_error import BadCommand, FilePosition
+from backends.change.deploy import probes
+from backends.change.deploy.preflight import preflight
+from backends.change.line import parse_line
+from backends.change.predict.inspector import Inspector
+from backends.change.steps import ApiCall, Compiled, SpecChange
+from backends.errors import ApiError, NotFound, Unreachable
+from backends.model import STACK_LABEL, Node
+from tests.unit.change.world import world
+
+UNRESOLVED = ("image app:1 could not be accessed on a registry to record its digest.",)
+BIND = {"Mounts": [{"Type": "bind", "Source": "/srv", "Target": "/srv"}]}
+DENIED = "errors: denied: requested access to the resource is denied"
+
+
+class NodeEngine:
+    api_version = "1.47"
+
+    def __init__(self, has, registry=""):
+        self.has, self.registry, self.calls = has, registry, []
+
+    async def call(self, method, path, *, body=None, headers=None, timeout=None):
+        self.calls.append(path)
+        if path.startswith("/distribution"):
+            if headers["X-Registry-Auth"] != "login":
+                raise ApiError(self.registry, status=500)
+        elif method == "POST":
+            missing = "bind source path does not exist: /srv"
+            raise NotFound(f"No such image: {body['Image']}", status=404) if self.has else ApiError(missing, status=400)
+        elif not self.has:
+            raise NotFound("No such image", status=404)
+        return {}
+
+
+def service(container=None, name="web", **task):
+    template = {"ContainerSpec": {"Image": "app:1", **(container or {})}, **task}
+    return {"Name": f"shop_{name}", "Labels": {STACK_LABEL: "shop"}, "TaskTemplate": template, "Mode": {"Global": {}}}
+
+
+async def check(*specs, manager=None, worker=None, warnings=(), state="ready", exists=False):
+    """Returns the added warnings. Without ``worker``, that node cannot be reached."""
+
+    async def engine_of(_):
+        if worker is None:
+            raise Unreachable("no key")
+        return worker
+
+    nodes = {
+        "mgr": Node(id="mgr", hostname="m1", role="manager", state="ready", memory=1 << 30),
+        "w": Node(id="w", hostname="w1", state=state, memory=1 << 30),
+    }
+    compiled = Compiled(
+        parse_line("docker stack deploy -c s.yml shop"),
+        () if exists else tuple(ApiCall("POST", "/services/create", spec) for spec in specs),
+        warnings,
+        tuple(SpecChange("service", "id", spec["Name"], 1, {}, spec) for spec in specs if exists),
+        stack=SimpleNamespace(locate=lambda _, *keys: FilePosition(".".join(map(str, keys)), 1)),
+    )
+    inspector = Inspector(replace(world(), nodes=nodes), manager or NodeEngine(False), engine_of)
+    return " ".join((await preflight(compiled, inspector)).warnings[len(warnings) :])
+
+
+@pytest.fixture(autouse=True)
+def no_login(monkeypatch):
+    monkeypatch.setattr(probes, "registry_auth", lambda _: probes.ANONYMOUS)
+
+
+async def test_all_certain_failures_are_reported_at_their_keys():
+    specs = (
+        service(Placement={"Constraints": ["node.labels.disk==ssd"]}),
+        service(Resources={"Reservations": {"MemoryBytes": 2 << 30}}),
+        service({"Image": "b:1"}, Placement={"Platforms": [{"OS": "plan9"}]}),
+        service(BIND),
+    )
+    with pytest.raises(BadCommand) as refusal:
+        await check(
+            *specs, manager=NodeEngine(False, "manifest unknown"), worker=NodeEngine(False), warnings=UNRESOLVED
+        )
+    errors = refusal.value.errors
+    keys = ["deploy.placement.constraints", "deploy.resources.reservations", "image", "volumes.0", "image"]
+    assert [error.file.path for error in errors] == keys
+    assert all("--skip-checks" in error.suggestion for error in errors)
+    assert "docker node update --label-add disk=ssd" in errors[0].suggestion
+
+
+async def test_a_node_that_is_down_may_return():
+    assert "will wait" in await check(service(Placement={"Constraints": ["node.role==worker"]}), state="down")
+
+
+async def test_a_service_without_replicas_is_not_checked():
+    assert not await check(service(BIND) | {"Mode": {"Replicated": {"Replicas": 0}}})
+
+
+async def test_a_bind_source_on_some_nodes_is_a_warning():
+    assert "/srv does not exist on m1," in await check(service(BIND), worker=NodeEngine(True))
+    assert "Not checked on w1" in await check(service(BIND))
+
+
+@pytest.mark.parametrize(("reply", "exists"), [("dial tcp: connect: permission denied", False), (DENIED, True)])
+async def test_an_uncertain_pull_is_a_warning(reply, exists):
+    engines = {"manager": NodeEngine(False, reply), "worker": NodeEngine(False)}
+    assert "no node that may run it has the image" in await check(
+        service(), **engines, warnings=UNRESOLVED, exists=exists
+    )
+
+
+async def test_a_private_image_needs_the_flag(monkeypatch):
+    monkeypatch.setattr(probes, "registry_auth", lambda _: "login")
+    assert "add --with-registry-auth" in await check(service(), manager=NodeEngine(False, DENIED), warnings=UNRESOLVED)
+
+
+async def test_each_question_is_asked_once_and_local_images_need_no_registry():
+    manager, specs = NodeEngine(True), [service(BIND, f"s{n}") for n in range(100)]
+    assert not await check(*specs, manager=manager, worker=NodeEngine(True), warnings=UNRESOLVED)
+    assert sorted(manager.calls) == ["/containers/create", "/images/app:1/json"]
