@@ -32,7 +32,7 @@ class Written(NamedTuple):
 
 
 class KeyLocator:
-    """A ``Locator``. It looks keys up on demand, and remembers them."""
+    """Finds where keys are written. It looks them up on demand, and remembers them."""
 
     def __init__(self, layers: Sequence[YamlSource], model: Mapping[str, Any] | None = None) -> None:
         self._model = model or {}
@@ -103,8 +103,8 @@ def _items(parent: Written) -> list[Written]:
 
 def _words(value: Any) -> Iterator[str]:
     if isinstance(value, dict | list):
-        for item in value.values() if isinstance(value, dict) else value:
-            yield from _words(item)
+        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from _words(item) if key != "type" else ()  # a mount's short syntax has no type
     else:
         yield from _WORD.findall(str(value))
 
@@ -114,7 +114,7 @@ def _likeness(place: Written, wanted: set[str]) -> float:
     texts = [text_of(place.key), *(text_of(node) for _, node in walk(place.value))]
     score = 0.0
     for word in set(_WORD.findall(estimated(" ".join(texts), place.source.scope.estimates))):
-        is_wanted = word in wanted
+        is_wanted = word in wanted or word.rstrip("/") in wanted
         if ports := _RANGE.fullmatch(word):
             numbers = range(int(ports[1]), int(ports[2] or ports[1]) + 1)
             protocol = word.partition("/")[2]
