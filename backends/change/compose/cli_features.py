@@ -21,9 +21,10 @@ class StackFeature:
     """The minor version of file format 3.x."""
 
 
+JOBS = StackFeature("23.0")
 START_INTERVAL = StackFeature("25.0", "1.44", 12)
 ATTACHMENT_OPTIONS = StackFeature("27.0", "", 13)
-SUBPATH = StackFeature("28.3", "1.45")
+SUBPATH = StackFeature("28.0", "1.45")
 IMAGE_MOUNT = StackFeature("28.0", "1.48")
 
 

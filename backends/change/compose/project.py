@@ -48,3 +48,5 @@ class StackFile:
     """For each service, the condition for each of its dependencies. Names are those in the swarm: ``shop_web``."""
     notes: tuple[FileNote, ...] = ()
     """One note for each key that is translated or has no effect."""
+    modes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    """The ``Mode`` of each job that ``text`` declares as a plain service, because the CLI is too old for jobs."""

@@ -13,7 +13,7 @@ from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand
-from backends.change.compose.cli_features import StackFormat
+from backends.change.compose.cli_features import JOBS, StackFormat
 from backends.change.compose.dependencies import read_dependencies
 from backends.change.compose.project import Project, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
@@ -37,6 +37,7 @@ def translate(project: Project, env: CommandEnvironment) -> StackFile:
     graph = read_dependencies(sections)
     awaited = {name for edges in graph.values() for name, condition in edges.items() if condition == COMPLETED}
     services = {section.key: translate_service(section, file_format, section.key in awaited) for section in sections}
+    modes = {f"{project.name}_{key}": mode for key in services if (mode := _take_job(services[key], file_format))}
     joined = {name for service in services.values() for name in service["networks"] or ("default",)}
     file: Spec = {
         "version": file_format.version,
@@ -62,7 +63,19 @@ def translate(project: Project, env: CommandEnvironment) -> StackFile:
         for name, edges in graph.items()
         if edges
     }
-    return StackFile(_dump(file), contents, depends_on, tuple(sorted(dict.fromkeys(log.notes), key=_file_order)))
+    notes = tuple(sorted(dict.fromkeys(log.notes), key=_file_order))
+    return StackFile(_dump(file), contents, depends_on, notes, modes)
+
+
+def _take_job(service: Spec, file_format: StackFormat) -> Spec:
+    """If the CLI does not know jobs, turns a job into a plain service and returns the ``Mode`` that it should have."""
+    deploy = service["deploy"]
+    if deploy.get("mode") not in ("replicated-job", "global-job") or not file_format.require(JOBS):
+        return {}
+    deploy["mode"] = deploy["mode"].removesuffix("-job")
+    if deploy["mode"] == "global":
+        return {"GlobalJob": {}}
+    return {"ReplicatedJob": dict.fromkeys(("MaxConcurrent", "TotalCompletions"), deploy.get("replicas", 1))}
 
 
 def _file_order(note: FileNote) -> tuple[str, int]:
