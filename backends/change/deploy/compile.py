@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import re
 from dataclasses import replace
 from functools import partial
 from itertools import pairwise
@@ -82,7 +83,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
 def _located(project: Project, message: str, key: str = "") -> FlagError:
     """Converts an error message of the docker CLI or the engine to an error at its place in the user's files."""
     error = locate_cli_error(message, ())
-    words = [word.strip('":,') for word in error.message.split()]
+    words = [word.strip('":,') for word in re.sub(r".*(secret|config) not found:", r"\1", error.message).split()]
     path: tuple[str | int, ...] = ()
     for kind, name in pairwise(words):
         for own, entry in as_object(project.model.get(f"{kind}s")).items():

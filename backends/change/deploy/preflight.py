@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from itertools import chain
 
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.cli.image_reference import with_tag
 from backends.change.deploy.probes import Need, NodeAnswers, RegistryAnswer, ask_nodes, ask_registry
 from backends.change.diagnostic import Diagnostic, Severity, error, format_diagnostic, warning
 from backends.change.predict.inspector import Inspector
@@ -48,6 +47,11 @@ class _Candidate:
         return str(nested(self.spec, *CONTAINER, "Image") or "")
 
     @property
+    def is_resolved(self) -> bool:
+        """Whether the registry has told the docker CLI the image's digest and platforms."""
+        return "@" in self.image and bool(self.service.platforms)
+
+    @property
     def mounts(self) -> list[Spec]:
         return list(nested(self.spec, *CONTAINER, "Mounts") or ())
 
@@ -61,11 +65,11 @@ class _Candidate:
 async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Returns the deploy with added warnings. Raises ``BadCommand`` with every reason why a service cannot run."""
     candidates = _candidates(compiled, inspector.snapshot)
-    unresolved = _unresolved(compiled.warnings)
+    resolves = compiled.request.options.text("resolve-image") != "never"
     needs: dict[str, set[Need]] = {}
     for each in candidates:
         wanted = {Need("bind", source) for source in each.binds}
-        wanted |= {Need("image", each.image)} if with_tag(each.image) in unresolved else set()
+        wanted |= {Need("image", each.image)} if resolves and not each.is_resolved else set()
         for node in each.where.fitting if wanted else ():
             needs.setdefault(node.id, set()).update(wanted)
     answers = await ask_nodes(needs, inspector)
@@ -110,12 +114,6 @@ def _candidates(compiled: Compiled, snapshot: Snapshot) -> list[_Candidate]:
         for spec, before in specs
         if snapshot.nodes and nested(spec, "Mode", "Replicated", "Replicas") != 0
     ]
-
-
-def _unresolved(warnings: Sequence[str]) -> set[str]:
-    """Returns the images for which the docker CLI's query to the registry has failed."""
-    parts = (text.partition(" could not be accessed on a registry") for text in warnings)
-    return {with_tag(start.rpartition(" ")[2]) for start, found, _ in parts if found}
 
 
 def _values(candidate: _Candidate) -> Iterator[_Located]:

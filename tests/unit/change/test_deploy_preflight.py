@@ -17,7 +17,6 @@ from backends.errors import ApiError, NotFound, Unreachable
 from backends.model import STACK_LABEL, Node
 from tests.unit.change.world import world
 
-UNRESOLVED = ("image app:1 could not be accessed on a registry to record its digest.",)
 BIND = {"Mounts": [{"Type": "bind", "Source": "/srv", "Target": "/srv"}]}
 DENIED = "errors: denied: requested access to the resource is denied"
 
@@ -46,8 +45,8 @@ def service(container=None, name="web", **task):
     return {"Name": f"shop_{name}", "Labels": {STACK_LABEL: "shop"}, "TaskTemplate": template, "Mode": {"Global": {}}}
 
 
-async def check(*specs, manager=None, worker=None, warnings=(), state="ready", exists=False):
-    """Returns the added warnings. Without ``worker``, that node cannot be reached."""
+async def check(*specs, manager=None, worker=None, resolves=False, state="ready", exists=False):
+    """Returns the warnings. Without ``worker``, that node cannot be reached."""
 
     async def engine_of(_):
         if worker is None:
@@ -55,18 +54,18 @@ async def check(*specs, manager=None, worker=None, warnings=(), state="ready", e
         return worker
 
     nodes = {
-        "mgr": Node(id="mgr", hostname="m1", role="manager", state="ready", memory=1 << 30),
+        "mgr": Node(id="mgr", hostname="m1", role="manager", state="ready", os="linux", memory=1 << 30),
         "w": Node(id="w", hostname="w1", state=state, memory=1 << 30),
     }
     compiled = Compiled(
-        parse_line("docker stack deploy -c s.yml shop"),
+        parse_line(f"docker stack deploy --resolve-image {'always' if resolves else 'never'} -c s.yml shop"),
         () if exists else tuple(ApiCall("POST", "/services/create", spec) for spec in specs),
-        warnings,
+        (),
         tuple(SpecChange("service", "id", spec["Name"], 1, {}, spec) for spec in specs if exists),
         stack=SimpleNamespace(locate=lambda _, *keys: FilePosition(".".join(map(str, keys)), 1)),
     )
     inspector = Inspector(replace(world(), nodes=nodes), manager or NodeEngine(False), engine_of)
-    return " ".join((await preflight(compiled, inspector)).warnings[len(warnings) :])
+    return " ".join((await preflight(compiled, inspector)).warnings)
 
 
 @pytest.fixture(autouse=True)
@@ -82,9 +81,7 @@ async def test_all_certain_failures_are_reported_at_their_keys():
         service(BIND),
     )
     with pytest.raises(BadCommand) as refusal:
-        await check(
-            *specs, manager=NodeEngine(False, "manifest unknown"), worker=NodeEngine(False), warnings=UNRESOLVED
-        )
+        await check(*specs, manager=NodeEngine(False, "manifest unknown"), worker=NodeEngine(False), resolves=True)
     errors = refusal.value.errors
     keys = ["deploy.placement.constraints", "deploy.resources.reservations", "image", "volumes.0", "image"]
     assert [error.file.path for error in errors] == keys
@@ -108,17 +105,22 @@ async def test_a_bind_source_on_some_nodes_is_a_warning():
 @pytest.mark.parametrize(("reply", "exists"), [("dial tcp: connect: permission denied", False), (DENIED, True)])
 async def test_an_uncertain_pull_is_a_warning(reply, exists):
     engines = {"manager": NodeEngine(False, reply), "worker": NodeEngine(False)}
-    assert "no node that may run it has the image" in await check(
-        service(), **engines, warnings=UNRESOLVED, exists=exists
-    )
+    assert "no node that may run it has the image" in await check(service(), **engines, resolves=True, exists=exists)
 
 
 async def test_a_private_image_needs_the_flag(monkeypatch):
     monkeypatch.setattr(probes, "registry_auth", lambda _: "login")
-    assert "add --with-registry-auth" in await check(service(), manager=NodeEngine(False, DENIED), warnings=UNRESOLVED)
+    assert "add --with-registry-auth" in await check(service(), manager=NodeEngine(False, DENIED), resolves=True)
 
 
 async def test_each_question_is_asked_once_and_local_images_need_no_registry():
     manager, specs = NodeEngine(True), [service(BIND, f"s{n}") for n in range(100)]
-    assert not await check(*specs, manager=manager, worker=NodeEngine(True), warnings=UNRESOLVED)
+    assert not await check(*specs, manager=manager, worker=NodeEngine(True), resolves=True)
     assert sorted(manager.calls) == ["/containers/create", "/images/app:1/json"]
+
+
+async def test_a_resolved_image_is_not_looked_up_again():
+    manager = NodeEngine(False)
+    spec = service({"Image": f"app:1@sha256:{'a' * 64}"}, Placement={"Platforms": [{"OS": "linux"}]})
+    await check(spec, manager=manager, resolves=True)
+    assert manager.calls == []
