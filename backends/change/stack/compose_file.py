@@ -299,6 +299,8 @@ def _hint(named: Mapping[str, str], text: str) -> str:
         return near if near.startswith("did") else "remove it: docker stack does not support it"
     if "undefined" in text:
         return f"declare {named['value']} in the top-level networks, volumes, secrets or configs"
+    if "Does not match format 'ports'" in text:
+        return "write PUBLISHED:TARGET with ports up to 65535, such as 8080:80"
     if "no image specified" in text:
         return "image: NAME"
     if "top-level object" in text:

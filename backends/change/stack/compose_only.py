@@ -84,7 +84,8 @@ def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, s
         parent, name = extra[1] or "", extra[2]
         known = any(re.fullmatch(path, parent) and name in keys.split() for path, keys in _KEYS.items())
         if (known or name.startswith("x-")) and (entry := entry_at(root, f"{parent}.{name}".lstrip("."))):
-            yield entry[1], name if known else f"{name} in this place", _INSTEAD.get(name, "")
+            is_nested = parent and not re.fullmatch(r"services\.[^.]+", parent)
+            yield entry[1], f"{name} in {parent}" if is_nested or not known else name, _INSTEAD.get(name, "")
     elif typed := re.search(r"(\S+) must be an? (.+)", message):
         if (entry := entry_at(root, typed[1])) and (form := _form(typed[1], entry[0], typed[2])):
             yield entry[1], *form
