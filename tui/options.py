@@ -77,6 +77,13 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("events", "print the events of all nodes; --follow streams new ones"),
     ("plan", "show the effect and API requests of a docker command without running it"),
     ("do", "run a docker command that changes something, and wait until it has converged"),
+    ("deploy", "deploy a Compose project as a stack, and record a revision"),
+    ("revisions", "list the revisions of a stack, or compare two"),
+    ("rollback", "roll a whole stack back to an earlier revision"),
+    ("stop", "stop all services of a stack, and remember their replica counts"),
+    ("start", "start a stopped stack with its old replica counts"),
+    ("restart", "restart the services of a stack in dependency order"),
+    ("update-images", "update the services of a stack to the newest digests of their tags"),
     ("recover", "list interrupted changes; finish or undo one"),
     ("compose", "export a running stack as a compose file that matches what is deployed"),
     ("cp", "copy files between this machine and a container on any node"),
@@ -85,6 +92,10 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("completion", "print the completion script for bash, zsh or fish"),
     ("man", "print the manual page"),
 )
+
+
+#: The subcommands that change a whole stack. Each is a ``Verb`` in ``backends.change.deploy``, which has its flags.
+STACK_COMMANDS = ("deploy", "rollback", "stop", "start", "restart", "update-images")
 
 
 NOTES = (
@@ -224,7 +235,9 @@ def help_text() -> str:
 def _help_row(name: str, text: str) -> str:
     from textwrap import wrap
 
-    return f"  {name:<24}" + f"\n{'':26}".join(wrap(text, 52, break_long_words=False, break_on_hyphens=False))
+    indent = f"\n{'':26}"
+    lines = wrap(text, 52, break_long_words=False, break_on_hyphens=False)
+    return f"  {name:<24}" + indent * (len(name) >= 24) + indent.join(lines)
 
 
 def show(text: str) -> int:

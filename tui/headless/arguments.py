@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 
-from tui.options import COMMANDS, SHARED, Option, StartOptions, UsageError, option_rows, parse_option
+from tui.options import COMMANDS, SHARED, STACK_COMMANDS, Option, StartOptions, UsageError, option_rows, parse_option
 from tui.options import OPTIONS as GLOBAL_OPTIONS
 from tui.options import check as check_options
 
@@ -56,6 +57,18 @@ _PROCESS: tuple[Option, ...] = (
     ("--workdir", "-w", "DIR", "in this directory"),
     ("--env", "-e", "NAME=VALUE", "environment variable; NAME alone takes the local value"),
 )
+_CONFIRMING: tuple[Option, ...] = (
+    ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
+    (
+        "--confirm",
+        "",
+        "NAME",
+        "the confirmation word, usually the object's name; required for risky changes in production, "
+        "or if quorum would be lost",
+    ),
+    _WITHOUT_JOURNAL,
+)
+_OUTCOME: Option = ("--json", "", "", "the outcome as one JSON object: outcome, text, seconds, ids, revision")
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
 #: The global options that all commands accept.
 SHARED_ROWS = tuple(row for row in GLOBAL_OPTIONS if row[0] in SHARED)
@@ -154,20 +167,17 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         ("--json", "", "", "the exact requests as JSON: a list of objects with method, path and body"),
         _TIMEOUT,
     ),
-    "do": (
-        _NODE,
-        ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
+    "do": (_NODE, *_CONFIRMING, _OUTCOME, _TIMEOUT),
+    **dict.fromkeys(
+        STACK_COMMANDS,
         (
-            "--confirm",
-            "",
-            "NAME",
-            "the confirmation word, usually the object's name; required for risky changes in production, "
-            "or if quorum would be lost",
+            ("--plan", "", "", "show what would change, and change nothing; with --json, the exact requests"),
+            *_CONFIRMING,
+            _OUTCOME,
+            _TIMEOUT,
         ),
-        _WITHOUT_JOURNAL,
-        ("--json", "", "", "the outcome as one JSON object: outcome, text, seconds, ids"),
-        _TIMEOUT,
     ),
+    "revisions": (_JSON, _WIDE, _TIMEOUT),
     "recover": (
         ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
         ("--confirm", "", "NAME", "the confirmation word for production: finish or undo"),
@@ -201,10 +211,35 @@ _USAGE = {
     "forward": "[options] SERVICE|TASK|CONTAINER PORT[:LOCAL] ...",
     "plan": "[options] -- docker COMMAND ...",
     "do": "[options] -- docker COMMAND ...",
+    "deploy": "[options] [STACK]",
+    "revisions": "[options] STACK [N [M]]",
+    "rollback": "[options] STACK [REVISION]",
+    **dict.fromkeys(("stop", "start", "restart"), "[options] STACK"),
+    "update-images": "[options] STACK [SERVICE ...]",
     "recover": "[options] [finish|undo|discard [ID]]",
 }
 _CODES = "Exit code: 0 success, 1 no response, 2 usage, 3 some nodes were unreachable (see stderr).\n"
+_STACK_CODES = (
+    "Exit code: 0 converged, 1 refused or failing, 2 invalid input or not confirmed, 3 sent with unknown outcome.\n"
+)
 _NOTES = {
+    "deploy": (
+        "Finds files and variables as docker compose does. STACK is the project's name by default. Keys that are\n"
+        "translated or have no effect in Swarm, and the origin of each variable, are listed on stderr.\n"
+        "After the word deploy, -c names a file; select a context with --context, or with -c before that word.\n"
+    ),
+    "revisions": (
+        "Lists the kept revisions, oldest first, and what was changed by hand since the current one. With N, shows\n"
+        "what changed from revision N to the running services; with M too, from revision N to revision M.\n"
+        "Exit code: 0 success, 1 no response or N or M is unreadable, 2 usage or an unknown stack or revision,\n"
+        "3 a listed revision is unreadable.\n"
+    ),
+    "rollback": (
+        "Without REVISION, restores the last revision that did not fail and differs from the running services, so\n"
+        "changes by hand are undone first. The rollback is recorded as a new revision.\n"
+    ),
+    "stop": "Global services stop too. Networks, volumes, secrets and configs are kept.\n",
+    "update-images": "Without SERVICE, updates every service whose tag has a newer digest in its registry.\n",
     "recover": (
         "Without arguments, lists this cluster's interrupted multi-step changes, each with plans to finish or "
         "undo it.\ndiscard deletes the record and changes nothing else. ID is required if there are several.\nExit "
@@ -303,6 +338,7 @@ DOCKER_LINES = ("plan", "do")
 RUNNING = ("exec", "run")
 #: Commands whose positional arguments may be mixed with options.
 _MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion", "recover")
+_MIXED += ("revisions", *STACK_COMMANDS)
 
 _DURATION = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")
 
@@ -360,6 +396,31 @@ class Arguments:
     follow_link: bool = False
     archive: bool = False
     quiet: bool = False
+    plan: bool = False
+    stack_flags: tuple[str, ...] = ()
+    """The flags of a stack command that its ``Verb`` parses, such as ``--compose-file=shop.yaml``."""
+
+
+def options_of(command: str) -> tuple[Option, ...]:
+    """Returns all options of a command, except for the global ones."""
+    return (*_verb_options(command), *OPTIONS[command])
+
+
+def _verb_options(command: str) -> Iterator[Option]:
+    """Yields the flags of a stack command's ``Verb``. Importing them is slow, so other commands do not."""
+    if command not in STACK_COMMANDS:
+        return
+    from backends.change.cli.flags import Source
+    from backends.change.request import OWN_PROGRAM
+    from backends.change.verbs import verb_named
+
+    verb = verb_named(OWN_PROGRAM, command)
+    assert verb is not None
+    for flag in verb.table.values():
+        value = "FILE" if flag.source is Source.FILE else "|".join(flag.choices) or flag.type.name.upper()
+        text = flag.help[0].lower() + flag.help[1:] + "; can be repeated" * flag.repeatable
+        text += f"; default: {flag.default}" if flag.default else ""
+        yield f"--{flag.name}", flag.short and f"-{flag.short}", "" if flag.is_bool else value, text
 
 
 def parse(options: StartOptions) -> Arguments:
@@ -409,12 +470,14 @@ def _after_double_dash(args: Arguments, rest: list[str]) -> None:
 
 
 def _option(options: StartOptions, args: Arguments, arg: str, rest: list[str]) -> None:
-    rows = {name: row for row in OPTIONS[args.command] for name in row[:2]}
+    rows = {name: row for row in options_of(args.command) for name in row[:2]}
     name, equals, value = arg.partition("=")
     if arg[:2] in rows:
         _short_options(args, rows, arg, rest)
     elif name not in rows:
         parse_option(options, arg, rest, SHARED)
+    elif equals and not rows[name][2] and rows[name] not in OPTIONS[args.command]:
+        args.stack_flags += (arg,)  # --prune=false, as in docker
     elif equals and not rows[name][2]:
         raise UsageError(f"{name} takes no value")
     else:
@@ -435,8 +498,12 @@ def _short_options(args: Arguments, rows: dict[str, Option], arg: str, rest: lis
 def _set(args: Arguments, row: Option, value: str | None, rest: list[str]) -> None:
     name, _, metavar, _ = row
     field = name.removeprefix("--").replace("-", "_")
+    is_of_verb = row not in OPTIONS[args.command]
     if not metavar:
-        setattr(args, field, True)
+        if is_of_verb:
+            args.stack_flags += (name,)
+        else:
+            setattr(args, field, True)
         return
     if value is None:
         if not rest or rest[0] == "--":
@@ -454,6 +521,8 @@ def _set(args: Arguments, row: Option, value: str | None, rest: list[str]) -> No
         raise UsageError(f"{name} is given twice; for several ports, give one PORT:LOCAL argument for each")
     elif not value:
         raise UsageError(f"{name} needs a value: {name} {metavar}")
+    elif is_of_verb:
+        args.stack_flags += (f"{name}={value}",)
     elif field == "confirm":
         args.confirm, args.confirmations = value, (*args.confirmations, value)
     else:
@@ -465,6 +534,8 @@ def _check(args: Arguments) -> None:
         raise UsageError(
             f"{args.command} needs a docker command: dnet-tui {args.command} -- docker service scale web=3"
         )
+    if args.command in STACK_COMMANDS and args.command != "deploy" and not args.positionals:
+        raise UsageError(f"{args.command} needs the name of a stack: dnet-tui {args.command} STACK")
     if args.command == "run" and not args.target:
         raise UsageError("run needs the name of a service: dnet-tui run SERVICE -- COMMAND")
     if args.command != "exec":
@@ -535,16 +606,18 @@ def usage(command: str) -> str:
 def notes(command: str) -> str:
     """The text that follows a command's options in its help and in the manual page."""
     codes = "" if command in (*RUNNING, "config", "man", "doctor", *DOCKER_LINES, *_MIXED) else _CODES
-    return _NOTES.get(command, "") + codes
+    return _NOTES.get(command, "") + (_STACK_CODES if command in STACK_COMMANDS else codes)
 
 
 def help_text(command: str) -> str:
     """Text of ``dnet-tui COMMAND --help``."""
     about = dict(COMMANDS)[command]
-    own = option_rows(OPTIONS[command])
+    rows = options_of(command)
+    own, letters = option_rows(rows), {row[1] for row in rows}
+    shared = tuple((name, "" if short in letters else short, value, text) for name, short, value, text in SHARED_ROWS)
     return (
         f"usage: dnet-tui {command} {usage(command)}\n\n"
         f"{about[0].upper()}{about[1:]}.\n\n"
         + (own and f"{own}\n\n")
-        + f"global options:\n{option_rows(SHARED_ROWS)}\n\n{notes(command)}"
+        + f"global options:\n{option_rows(shared)}\n\n{notes(command)}"
     )

@@ -100,7 +100,7 @@ class _TypedCommand:
         elif self._ended or not word.startswith("-"):
             if not command and word in arguments.OPTIONS:
                 self._options.command = word
-                self._rows = (*arguments.OPTIONS[word], *arguments.SHARED_ROWS)
+                self._rows = (*arguments.options_of(word), *arguments.SHARED_ROWS)
             else:
                 self._arguments.append(word)
                 self._ended |= command in arguments.DOCKER_LINES
@@ -153,6 +153,9 @@ class _TypedCommand:
             return (*((f"{name}:", about) for name, about in names), _PATHS)
         if command in arguments.RUNNING and self._ended:
             return ()
+        if command == "update-images" and self._arguments:
+            services = self._snapshot("services").services.values()
+            return ((service.name, "service") for service in services if service.stack == self._arguments[0])
         return self._names(self._next_placeholder())
 
     def _next_placeholder(self) -> str:

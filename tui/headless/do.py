@@ -15,10 +15,12 @@ from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
+from backends.change.stack.compile import is_digest_warning
 from backends.change.verbs import verb_of
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.plan import USAGE_ERROR, plan_rows, prepare, print_usage
+from tui.headless.failure import record_error
+from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, plan_rows, prepare, print_usage
 from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError
 from tui.text.clean import clean
@@ -69,22 +71,26 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
     """
     changer, prepared = batch.parts[0][0], batch.whole
     plan = prepared.plan
+    for_stack = is_for_stack(plan)
+    shows_plan = for_stack and prepared.changes and not plan.errors and _prompts(plan, args, production)
+    if for_stack and not shows_plan:
+        # An image without a digest matters only if it is sent.
+        warnings = (text for text in plan.all_warnings if prepared.compiled.writes or not is_digest_warning(text))
+        for text in (*file_report(plan), *warnings):
+            plain.print_message(text)
     if prepared.changes:
         changer.require_writable()
         if plan.errors and not plan.fatal:
-            for finding in plan.errors:
-                plain.print_message(format_diagnostic(finding))
-            return FAILED
+            return _fail(args, FAILED, *map(format_diagnostic, plan.errors))
         confirmed = False
         try:
-            confirmed = await confirm(plan, args, production)
+            confirmed = await confirm(plan, args, production, in_full=for_stack)
         finally:
             if not confirmed:
                 _note_cancelled(batch)
         if not confirmed:
-            plain.print_message("cancelled; nothing was sent")
-            return USAGE_ERROR
-    if prepared.changes or prepared.compiled.ignored:
+            return _fail(args, USAGE_ERROR, "cancelled; nothing was sent")
+    if (prepared.changes or prepared.compiled.ignored) and not for_stack:
         for text in plan.all_warnings:
             plain.print_message(text)
 
@@ -105,19 +111,37 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
         else:
             result = await changer.apply(prepared, progress, override=plan.fatal, on_accepted=on_accepted)
     except OSError as error:
-        plain.print_message(f"{error} Nothing was sent; --without-journal sends it anyway.")
-        return FAILED
+        return _fail(args, FAILED, f"{error} Nothing was sent; --without-journal sends it anyway.")
     for warning in result.outcome.warnings:
         if warning not in plan.all_warnings:
             plain.print_message(warning)
+    stack = prepared.compiled.stack
+    revision = stack.number if stack is not None and result.outcome.revision else None
     if prepared.changes or not result.ok:
-        _show_result(result, args)
+        _show_result(result, args, revision)
     elif verb_of(plan.request).fetch_output is None:
-        _show_result(replace(result, status=ChangeStatus.DONE, message=plan.message.rstrip(".")), args)
+        _show_result(replace(result, status=ChangeStatus.DONE, message=plan.message.rstrip(".")), args, revision)
     if result.ok and isinstance(plan.request, ContainerRun):
         progress("The container runs in the background; its exit code is not checked.")
     _show_secrets(result.outcome)
     return _CODES.get(result.status, FAILED)
+
+
+def _fail(args: Arguments, code: int, *texts: str) -> int:
+    for text in texts:
+        plain.print_message(text)
+    record_error(args.command, "\n".join(texts), as_json=args.json)
+    return code
+
+
+def _needs_name(plan: Plan, production: bool) -> bool:
+    return plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM)
+
+
+def _prompts(plan: Plan, args: Arguments, production: bool) -> bool:
+    """Returns whether ``confirm`` will ask a question."""
+    is_settled = args.confirm if _needs_name(plan, production) else args.yes or plan.verdict is ConfirmationLevel.DO
+    return not is_settled and plain.can_ask()
 
 
 async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: bool = False) -> bool:
@@ -126,7 +150,7 @@ async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: boo
     With ``in_full``, even a harmless command's whole plan is shown. Raises ``UsageError`` if confirmation is needed and
     there is no terminal.
     """
-    if plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM):
+    if _needs_name(plan, production):
         return await _confirm_by_name(plan, args)
     if plan.verdict is ConfirmationLevel.DO or args.yes:
         return True
@@ -168,7 +192,7 @@ def _note_cancelled(batch: Batch) -> None:
         plain.print_message(str(error))
 
 
-def _show_result(result: ChangeResult, args: Arguments) -> None:
+def _show_result(result: ChangeResult, args: Arguments, revision: int | None) -> None:
     if args.json:
         plain.record(
             {
@@ -176,6 +200,7 @@ def _show_result(result: ChangeResult, args: Arguments) -> None:
                 "text": result.message,
                 "seconds": round(result.seconds, 1),
                 "ids": list[Json](result.outcome.ids),
+                "revision": revision,
             }
         )
     elif result.ok:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 
 from backends import folders
-from tui.options import StartOptions, log_path
+from tui.options import STACK_COMMANDS, StartOptions, log_path
 
 
 def report_failure(command: str, args: list[str], text: str, code: int) -> int:
@@ -23,7 +24,17 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
         except Exception:  # there is no stdout, or it is full
             code = 3
     sys.stderr.write(f"{text}\n")
+    record_error(command, text.removeprefix("dnet-tui: "), as_json="--json" in args and "--plan" not in args)
     return 3 if command == "doctor" and code == 1 else code  # for doctor, 1 means findings
+
+
+def record_error(command: str, text: str, *, as_json: bool) -> None:
+    """Prints the JSON outcome of a stack command that ended without a result from the engine."""
+    if as_json and command in STACK_COMMANDS and sys.stdout:
+        from tui.headless import plain
+
+        with contextlib.suppress(OSError):  # the error may be that stdout is full
+            plain.record({"outcome": "error", "text": text, "seconds": 0.0, "ids": [], "revision": None})
 
 
 def report_crash(options: StartOptions, crash: Exception) -> int:

@@ -55,7 +55,7 @@ def _lines() -> Iterator[str]:
         for usage in f"dnet-tui {command} {arguments.usage(command)}".splitlines():
             yield from (f"\\fB{_text(usage.strip())}\\fR", ".br")
         yield from _paragraphs(f"{about[0].upper()}{about[1:]}.")
-        yield from _options(arguments.OPTIONS[command])
+        yield from _options(arguments.options_of(command))
         yield from _paragraphs(arguments.notes(command))
     yield ".SH ENVIRONMENT"
     yield from _entries(_ENVIRONMENT)

@@ -24,6 +24,7 @@ from backends.change.request import Request
 from backends.change.run.bound import Prepared, named_objects
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
+from backends.change.steps import ApiCall
 from backends.change.usage import help_target, usage_lines
 from backends.change.verbs import verb_of
 from backends.errors import TimedOut
@@ -33,6 +34,7 @@ from backends.state.fold.inputs import LOCAL_KINDS
 from tui.details.needed_nodes import node_of_container
 from tui.headless import plain
 from tui.headless.arguments import Arguments
+from tui.headless.failure import record_error
 from tui.headless.settle import (
     ConnectedCluster,
     RequiredData,
@@ -60,8 +62,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         return USAGE_ERROR
     plan = prepared[1].plan
     if args.json:
-        for warning in plan.warnings:
-            plain.print_message(warning)
+        errors = [format_diagnostic(finding) for finding in plan.errors]
+        for text in (*errors, *file_report(plan), *plan.all_warnings) if is_for_stack(plan) else plan.warnings:
+            plain.print_message(text)
         plain.write(json.dumps(plan.requests, indent=2) + "\n")
     else:
         _show(plan)
@@ -92,13 +95,13 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
     try:
         changer = await changer.for_request(request)
     except BadCommand as refused:
-        _print_errors(refused.errors, args.positionals)
+        _print_errors(refused.errors, args)
         if hint := plain.access_hint(connection.cluster, str(refused)):
             plain.print_message(hint)
         return None
     prepared = await changer.prepare(request, environment, expected=())
     if not isinstance(prepared, Prepared):
-        _print_errors(prepared, args.positionals)
+        _print_errors(prepared, args)
         return None
     return changer, prepared
 
@@ -141,7 +144,7 @@ def _parse(args: Arguments, environment: CommandEnvironment) -> Request | None:
     request = parse_words(args.positionals, environment)
     if isinstance(request, Request):
         return replace(request, node=args.node or request.node)
-    _print_errors(request, args.positionals)
+    _print_errors(request, args)
     return None
 
 
@@ -159,15 +162,18 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
         await wait_for_change(cluster, 0.05)
 
 
-def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> None:
-    line = shlex.join(argv)
-    for error in locate_in_words(errors, argv):
-        plain.print_message(with_suggestion(error.message.rstrip("."), error.suggestion))
+def _print_errors(errors: Sequence[FlagError], args: Arguments) -> None:
+    line, texts = shlex.join(args.positionals), []
+    for error in locate_in_words(errors, args.positionals):
+        text = with_suggestion(error.message.rstrip("."), error.suggestion)
+        texts.append(text if error.file is None else f"{error.file}: {text}")
+        plain.print_message(text)
         if error.file is not None and error.file.line <= len(error.file.text):
             plain.note(clean(f"  {error.file}"))
             _point_at(error.file.text[error.file.line - 1], error.file.column, error.file.column + 1)
         elif error.start >= 0 and "\n" not in line:
             _point_at(line, error.start, error.end)
+    record_error(args.command, "\n".join(texts), as_json=args.json and not args.plan)
 
 
 def _point_at(line: str, start: int, end: int) -> None:
@@ -186,9 +192,33 @@ def _show(plan: Plan) -> None:
         plain.write(clean(row) + "\n")
     writes = [step for step in plan.steps if not step.reads]
     for step in writes:
-        plain.write(clean(f"  sends      {step.method} {step.path}") + "\n")
+        plain.write(clean(f"  sends      {step.method} {step.path}{_purpose(step)}") + "\n")
     if not writes:
         plain.write("  sends      nothing\n")
+
+
+def _purpose(step: ApiCall) -> str:
+    """Explains a request that only maintains a stack's history; empty for other requests."""
+    for effect in step.effects:
+        if effect.housekeeping and step.method == "DELETE":
+            return f"  (removes the old {effect.kind} {effect.name})"
+        if effect.housekeeping:
+            return f"  (stores a revision as {effect.kind} {effect.name})"
+    return ""
+
+
+def is_for_stack(plan: Plan) -> bool:
+    return plan.compiled is not None and plan.compiled.stack is not None
+
+
+def file_report(plan: Plan) -> list[str]:
+    """Returns the notes and the variables' origins, for a stack command whose full plan is not shown."""
+    origins = ", ".join(f"{variable.name} ({variable.origin})" for variable in plan.variables)
+    return [*_notes(plan), *(note.text for note in plan.file_notes), *([f"variables: {origins}"] if origins else [])]
+
+
+def _notes(plan: Plan) -> list[str]:
+    return [format_diagnostic(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
 
 
 def plan_rows(plan: Plan) -> list[str]:
@@ -196,9 +226,9 @@ def plan_rows(plan: Plan) -> list[str]:
     rows = list(plan.main) or [f"{plan.title}."]
     rows += [f"  error      {format_diagnostic(finding)}" for finding in plan.errors]
     rows += [f"  warning    {text}" for text in plan.all_warnings]
-    rows += [
-        f"  note       {format_diagnostic(finding)}" for finding in plan.findings if finding.severity is Severity.NOTE
-    ]
+    rows += [f"  note       {text}" for text in _notes(plan)]
+    rows += [f"  {'translated' if note.translated else 'no effect':<10} {note.text}" for note in plan.file_notes]
+    rows += [f"  variable   {each.name}={each.value}  ({each.origin})" for each in plan.variables]
     for volume in lost_volumes(plan.effects):
         rows.append(f"  volume     {volume.name or 'name unknown'}  ({mounted_at(volume)}; {when_deleted(volume)})")
     rows += [f"  changes    {value.message.rstrip('.')}  ({value.effect.value})" for value in plan.values]
@@ -214,6 +244,6 @@ def plan_rows(plan: Plan) -> list[str]:
         rows.append(f"  quorum     {plan.quorum.message}")
     if plan.refusal is not None:
         rows += [f"  instead    {alternative}" for alternative in plan.refusal.alternatives]
-    rows += [f"  {label:<9}  {text}" for label, text in plan.facts]
+    rows += [f"  {label:<10} {text}" for label, text in plan.facts]
     rows.append(f"  command    {plan.redacted_command}")
     return rows

@@ -34,7 +34,7 @@ from tui.headless.arguments import Arguments
 from tui.headless.failure import report_failure
 from tui.headless.settle import ConnectedCluster
 from tui.headless.swarm_link import script_policy
-from tui.options import StartOptions, UsageError
+from tui.options import STACK_COMMANDS, StartOptions, UsageError
 from tui.text.clean import clean
 
 _Command = Callable[[ConnectedCluster, Arguments], Awaitable[int]]
@@ -49,13 +49,14 @@ _KINDS = {
     **dict.fromkeys(("flows", "capture"), frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK})),
     **dict.fromkeys(("events", "exec", "cp", "forward"), frozenset({Kind.CONTAINER})),
     **dict.fromkeys(("check", "plan", "do", "run", "recover", "compose"), frozenset[Kind]()),
+    **dict.fromkeys(("revisions", *STACK_COMMANDS), frozenset[Kind]()),
     "trace": frozenset({Kind.TASK, Kind.NETWORK}),
     "doctor": frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}),
 }
 #: Errors from a full or failing file or device.
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
-#: Sub-commands that a read-only session refuses.
-_CHANGING = ("exec", "run", "do", "forward")
+#: Sub-commands that a read-only session refuses, except with ``--plan``.
+_CHANGING = ("exec", "run", "do", "forward", *STACK_COMMANDS)
 #: Sub-commands that use the user's files, including the configured guards and the journal.
 _WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "config")
 
@@ -65,7 +66,7 @@ def run(options: StartOptions, args: Arguments) -> int:
     _configure_logging(options)
     config, problems = load_user_config()
     for problem in problems if args.command != "config" else ():
-        if args.command not in _CHANGING or not config.readonly_reason.endswith(str(problem)):
+        if args.command not in _CHANGING or args.plan or not config.readonly_reason.endswith(str(problem)):
             plain.print_message(str(problem))
     if args.command in _WITH_FILES and (missing_home := own_container.missing(own_container.HostResource.HOME)):
         plain.print_message(missing_home)
@@ -156,6 +157,8 @@ def _module(args: Arguments) -> str:
         return f"execute.{args.command}"
     if args.command in ("top", "stats"):
         return "load"
+    if args.command in STACK_COMMANDS:
+        return "stack"
     return args.command if args.command in _KINDS else "lists"
 
 
@@ -176,7 +179,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
             marks = config.marks(spec)
             context = engine_label(spec.context, spec.url)
         readonly = config.effective_readonly(options.readonly or marks.readonly)
-        if readonly and args.command in _CHANGING:
+        if readonly and args.command in _CHANGING and not args.plan:
             raise ReadOnly(readonly)
         if readonly and args.allow_helper:
             raise UsageError("a read-only session cannot start a helper container; omit --allow-helper")
@@ -214,7 +217,7 @@ def _names_its_targets(args: Arguments) -> bool:
     """Returns whether a subcommand may need only some nodes. ``settle`` then contacts those."""
     if args.command == "exec" and args.nodes:
         return bool(args.node)
-    return args.command in ("exec", "run", "cp", "forward", "plan", "do", "stats", "capture")
+    return args.command in ("exec", "run", "cp", "forward", "plan", "do", "stats", "capture", *STACK_COMMANDS)
 
 
 def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:
@@ -234,7 +237,7 @@ def _makes_changes(args: Arguments) -> bool:
             return parse_copy(args.positionals).into
     if args.command == "recover":
         return bool({"finish", "undo"} & set(args.positionals[:1]))
-    return args.command in _CHANGING
+    return args.command in _CHANGING and not args.plan
 
 
 async def _confirm_without_config(args: Arguments) -> None:

@@ -105,7 +105,7 @@ def test_command_help_lists_all_options(command: str) -> None:
     done = subprocess.run([sys.executable, "-m", "tui", command, "--help"], capture_output=True, text=True, timeout=60)
     # THEN all options are there, the shared ones as well, within a terminal's width
     assert (done.returncode, done.stderr) == (0, "")
-    assert all(row[0] in done.stdout for row in arguments.OPTIONS[command])
+    assert all(row[0] in done.stdout for row in arguments.options_of(command))
     assert "--context" in done.stdout
     assert "--theme" not in done.stdout
     assert max(map(len, done.stdout.splitlines())) <= 110

@@ -40,7 +40,7 @@ def candidates(line: str) -> list[str]:
 @pytest.mark.parametrize("command", list(arguments.OPTIONS))
 def test_every_option_of_a_command_is_offered(command: str) -> None:
     assert command in candidates("")
-    assert set(candidates(f"{command} -")) == {row[0] for row in arguments.OPTIONS[command]} | SHARED - {"--scene"}
+    assert set(candidates(f"{command} -")) == {row[0] for row in arguments.options_of(command)} | SHARED - {"--scene"}
 
 
 @pytest.mark.parametrize(
@@ -72,6 +72,14 @@ def test_every_option_of_a_command_is_offered(command: str) -> None:
         ("trace a b shop_wo", []),
         ("compose sho", ["shop"]),
         ("compose shop ", [":paths"]),
+        ("deploy -c ", [":paths"]),
+        ("deploy --env-file=", [":paths"]),
+        ("deploy -c a.yaml sho", ["shop"]),
+        ("deploy --resolve-image n", ["never"]),
+        ("rollback -c ", ["default"]),
+        ("revisions sho", ["shop"]),
+        ("update-images shop shop_wo", ["shop_worker"]),
+        ("update-images observe shop_wo", []),
         ("cp shop_wo", ["shop_worker:"]),
         ("cp ./", [":paths"]),
         ("do -- ", ["docker"]),
@@ -157,9 +165,9 @@ def test_tab_in_a_real_shell(shell: str, tmp_path: Path) -> None:
 
 def test_the_manual_page_has_every_command_and_option() -> None:
     page = man.page()
-    sections = dict(re.findall(r"^\.SS (\w+)\n(.*?)(?=^\.S)", page.replace("\\-", "-"), re.MULTILINE | re.DOTALL))
+    sections = dict(re.findall(r"^\.SS ([\w-]+)\n(.*?)(?=^\.S)", page.replace("\\-", "-"), re.MULTILINE | re.DOTALL))
     assert list(sections) == [name for name, _ in COMMANDS]
-    assert all(row[0] in sections[command] for command, rows in arguments.OPTIONS.items() for row in rows)
+    assert all(row[0] in sections[command] for command in sections for row in arguments.options_of(command))
     assert "scene" not in page
     if shutil.which("groff"):
         done = subprocess.run(["groff", "-man", "-ww", "-z", "-Tutf8"], input=page, capture_output=True, text=True)

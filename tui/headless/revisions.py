@@ -1,0 +1,160 @@
+"""``dnet-tui revisions``: lists a stack's revisions, or prints the difference between two."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Iterator, Sequence
+
+from backends.api import Json
+from backends.change.cli.flag_error import BadCommand
+from backends.change.deploy.rollback import chosen_revision
+from backends.change.diagnostic import with_suggestion
+from backends.change.plan_summary import DeployAction, ServiceChange
+from backends.change.stack.revisions import Revision, RevisionStatus, StackState, differences, read_stack
+from backends.errors import BackendError
+from backends.model import Kind
+from backends.redaction import redacted_text
+from backends.state.wording import listing
+from tui.headless import plain
+from tui.headless.arguments import Arguments
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
+from tui.options import UsageError
+from tui.text.ago import age, stamp
+from tui.text.clean import clean
+from tui.text.span import Line
+
+#: Exit code of a list in which a revision cannot be read.
+_PARTIAL = 3
+_TITLES = ("REVISION", "CURRENT", "STATUS", "AGE", "BY", "CHANGES")
+_TONES: dict[str, str] = {RevisionStatus.FAILED: "err", RevisionStatus.UNCONFIRMED: "warn"}
+_Changes = Sequence[ServiceChange]
+
+
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
+    """Runs ``dnet-tui revisions`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
+    if len(args.positionals) not in (1, 2, 3):
+        raise UsageError("revisions needs a stack, and at most two numbers: dnet-tui revisions STACK [N [M]]")
+    stack, *numbers = args.positionals
+    for number in numbers:
+        if not re.fullmatch(r"[0-9]{1,9}", number):
+            raise UsageError(f"{number} is not a revision number; use a number such as 3")
+    await settle(connection.cluster, RequiredData(frozenset(), frozenset({Kind.SERVICE})), args.timeout)
+    state = await read_stack(connection.cluster.engine, stack)
+    if not state.revisions and not state.services:
+        raise UsageError(f"Nothing found in stack: {stack}; dnet-tui stacks lists the stacks")
+    if numbers:
+        _compare(state, [_readable(state, number) for number in numbers], args.json)
+        return 0
+    if not state.revisions:
+        plain.print_message(f"{stack} has no revisions; dnet-tui records one with each deploy")
+    elif args.json:
+        for revision, changes in _history(state):
+            plain.record(_record(state, revision, changes))
+    else:
+        _show_table(state, connection.style)
+    unreadable = [revision for revision in state.revisions if revision.problem]
+    for revision in unreadable:
+        plain.print_message(_unreadable(state, revision))
+    return _PARTIAL if unreadable else 0
+
+
+def _unreadable(state: StackState, revision: Revision) -> str:
+    return f"Revision {revision.number} of {state.name} cannot be read: {revision.problem}."
+
+
+def _readable(state: StackState, number: str) -> Revision:
+    for revision in state.revisions:
+        if revision.number == int(number) and revision.problem:
+            raise BackendError(_unreadable(state, revision))
+    try:
+        return chosen_revision(state, number)
+    except BadCommand as refused:
+        raise UsageError(with_suggestion(str(refused), refused.errors[0].suggestion)) from None
+
+
+def _compare(state: StackState, revisions: Sequence[Revision], as_json: bool) -> None:
+    """Prints what changed from the first revision to the second, or to the running services."""
+    old, new = revisions[0], revisions[1] if revisions[1:] else None
+    changes = differences(old.data.services, state.specs if new is None else new.data.services)
+    target = "the running services" if new is None else f"revision {new.number}"
+    if as_json:
+        for change in changes:
+            plain.record(_change_record(change))
+    elif changes:
+        _show_changes(f"{state.name}, from revision {old.number} to {target}:", changes)
+    else:
+        plain.write(clean(f"{state.name}: no difference between revision {old.number} and {target}.") + "\n")
+
+
+def _history(state: StackState) -> Iterator[tuple[Revision, _Changes | None]]:
+    """Yields each revision with its changes; ``None`` if it or its predecessor is unreadable or no longer kept."""
+    specs = {revision.number: revision.data.services for revision in state.revisions if not revision.problem}
+    for revision in state.revisions:
+        is_first = revision.number == 1 and revision.status != RevisionStatus.FOUND
+        before = {} if is_first else specs.get(revision.number - 1)
+        yield revision, None if before is None or revision.problem else differences(before, revision.data.services)
+
+
+def _show_table(state: StackState, style: plain.Style) -> None:
+    now, rows = time.time(), list[list[Line]]()
+    for revision, changes in _history(state):
+        words = (
+            (str(revision.number), ""),
+            ("*" if revision is state.newest else "", "bold"),
+            (revision.status, _TONES.get(revision.status, "")),
+            (age(revision.created, now), ""),
+            (revision.data.user, ""),
+        )
+        cells: list[Line] = [(("_".join(text.split()) or "-", tone),) for text, tone in words]
+        rows.append([*cells, ((_summary(state.name, revision, changes), "err" if revision.problem else ""),)])
+    plain.table(_TITLES, rows, style, "lllr")
+    if drift := state.drift:
+        plain.write("\n")
+        _show_changes(f"Drift: changed by hand since revision {state.revisions[-1].number}:", drift)
+
+
+def _summary(stack: str, revision: Revision, changes: _Changes | None) -> str:
+    """Describes a revision in one line: ``deploy: changed web (image, env MODE); created cache``."""
+    if revision.problem:
+        return f"cannot be read: {revision.problem}"
+    action = redacted_text(revision.data.action) or "-"
+    if changes is None:
+        return action
+    groups: dict[DeployAction, list[str]] = {}
+    for change in changes:
+        labels = listing([*dict.fromkeys(value.label for value in change.values)], 3)
+        groups.setdefault(change.action, []).append(change.name.removeprefix(f"{stack}_") + (labels and f" ({labels})"))
+    return (
+        f"{action}: {'; '.join(f'{what} {listing(names)}' for what, names in groups.items()) or 'no service changed'}"
+    )
+
+
+def _show_changes(heading: str, changes: _Changes) -> None:
+    rows = [heading]
+    for change in changes:
+        rows += [f"  {change.action:<10} {change.name}", *(f"    {each.message.rstrip('.')}" for each in change.values)]
+    plain.write("".join(f"{clean(row)}\n" for row in rows))
+
+
+def _record(state: StackState, revision: Revision, changes: _Changes | None) -> dict[str, Json]:
+    def records(found: _Changes | None) -> Json:
+        return None if found is None else [_change_record(change) for change in found]
+
+    return {
+        "revision": revision.number,
+        "current": revision is state.newest,
+        "status": revision.status,
+        "created": stamp(revision.created),
+        "user": revision.data.user,
+        "action": redacted_text(revision.data.action),
+        "command": redacted_text(revision.data.command),
+        "problem": revision.problem,
+        "changes": records(changes),
+        "drift": records(state.drift if revision is state.newest else None),
+    }
+
+
+def _change_record(change: ServiceChange) -> dict[str, Json]:
+    values: Json = [{"setting": each.label, "before": each.before, "after": each.after} for each in change.values]
+    return {"service": change.name, "action": change.action.value, "values": values}
