@@ -22,6 +22,15 @@ _ENTRY = re.compile(
 )
 _BLANK = re.compile(r"(?>(?:\s++|#[^\n]*+)*)")
 _OPEN_QUOTE = re.compile(r"""(?:export[ \t]++)?([\w.\[\]-]++)[ \t]*+[=:][ \t]*+(["'])""")
+#: What Compose would misread without a word. Comments may have any encoding.
+_UNREADABLE = (
+    (
+        re.compile(r"\x00|^(?![ \t]*+#)(?>(?:(?! #)[^\n\ufffd])*)\ufffd", re.MULTILINE),
+        "This line is not UTF-8",
+        "save the file as UTF-8",
+    ),
+    (re.compile(r"\A[^\n\r]*+\r[^\n]++\Z"), "The lines end with CR alone", "save the file with LF or CRLF line ends"),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,15 +77,11 @@ def read_env_file(path: str, env: CommandEnvironment) -> EnvFile:
     content = env.file(path, "env-file")
     if len(content) > MAX_FILE_BYTES:
         raise refuse(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", "env-file", "put large values into a config")
-    try:
-        text = content.replace(b"\0", b"\xff").decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        position = FilePosition(path, line := content.count(b"\n", 0, error.start) + 1, 0, (HIDDEN,) * line)
-        raise BadCommand(
-            FlagError("This line is not UTF-8", "env-file", suggestion="save the file as UTF-8", file=position)
-        ) from None
-    if "\n" not in text.rstrip():  # with the line ends of classic Mac OS, Compose would read one long value
-        text = text.replace("\r", "\n")
+    text = content.decode("utf-8-sig", errors="replace")
+    for pattern, message, fix in _UNREADABLE:
+        if found := pattern.search(text):
+            position = FilePosition(path, line := text.count("\n", 0, found.start()) + 1, 0, (HIDDEN,) * line)
+            raise BadCommand(FlagError(message, "env-file", suggestion=fix, file=position))
     entries: list[EnvEntry] = []
     end, counted, line = 0, 0, 1
     while (blank := _BLANK.match(text, end)) and (start := blank.end()) < len(text):

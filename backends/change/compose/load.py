@@ -26,7 +26,7 @@ from backends.change.compose.references import (
     settle_dependencies,
 )
 from backends.change.compose.sources import ProjectSources
-from backends.change.compose.stack_meaning import disguised, restore
+from backends.change.compose.stack_meaning import disguised, restore, unmarked
 from backends.change.compose.variables import (
     ScopeValues,
     SecretMask,
@@ -125,9 +125,9 @@ async def _config(
     if not output:
         if "project name" in messages:
             raise refuse("The project has no usable name", "STACK", "give the stack a name")
-        raise BadCommand(load_error(messages.replace(alias, name), sources, uses))
+        raise BadCommand(load_error(unmarked(messages).replace(alias, name), sources, uses))
     try:
-        return *probe.read(output.replace(alias, name)), messages
+        return *probe.read(unmarked(output).replace(alias, name)), messages
     except (ValueError, LookupError, TypeError):
         raise refuse(f"The output of {compose} is not a Compose project", "compose-file", program.INSTALL) from None
 

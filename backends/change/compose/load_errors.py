@@ -13,19 +13,23 @@ from backends.change.compose.interpolation import estimated, nested_substitution
 from backends.change.compose.locator import KeyLocator
 from backends.change.compose.nodes import KeyPath, member, text_of
 from backends.change.compose.program import INSTALL
-from backends.change.compose.sources import ProjectSources, YamlSource, no_break_space
+from backends.change.compose.sources import ProjectSources, YamlSource
 from backends.change.compose.variables import SecretMask, VariableUse
+from backends.change.stack.invisible import invisible_cause
 from backends.redaction import redacted_text
 
 _MAX_SHOWN = 500
 _LOG_LINE = re.compile(r'time="[^"]*" level=(\w+) msg="(.*)"')
-_PATH = re.compile(r"\b(?:services|networks|volumes|secrets|configs|include|name|version)(?:[.\[][^\s:']*+|(?= must))")
-_UNKNOWN = re.compile(r"[Aa]dditional propert(?:y (\S+) is|ies '([^']+)'.*?) not allowed")
+_PATH = re.compile(
+    r"\b(?:services|networks|volumes|secrets|configs|include|name|version)"
+    r"(?:[.\[][^\s:']*+|(?= (?:must|[Aa]dditional)))"
+)
+_UNKNOWN = re.compile(r"[Aa]dditional propert(?:y (.+?) is|ies '([^']+)'.*?) not allowed")
 _TYPE = re.compile(r"must be an? [\w, ]+|got \w+, want [\w, ]+")
 #: Keys for suggestions, by the key of their parent.
 _KEYS = {
     "": "configs include name networks secrets services version volumes",
-    "services": "annotations build cap_add cap_drop command configs container_name cpus credential_spec depends_on deploy"
+    "services": "build cap_add cap_drop command configs container_name cpus credential_spec depends_on deploy"
     " devices dns dns_search domainname entrypoint env_file environment expose extends extra_hosts group_add"
     " healthcheck hostname image init isolation labels links logging mem_limit mem_reservation network_mode networks"
     " platform ports privileged profiles pull_policy read_only restart secrets security_opt shm_size stdin_open"
@@ -56,7 +60,8 @@ _FIXES = {
     "port": "write a port as PUBLISHED:TARGET, such as 8080:80",
     "proto": "use tcp, udp or sctp",
     "colons": "write a mount as SOURCE:TARGET or SOURCE:TARGET:ro",
-    "cast": "write a number, or true or false, as the key requires",
+    "invalid syntax": "write a number",
+    "boolean": "write true or false",
     "command line": "close its quotes, or write a list",
     "must be set": "add one of these keys",
     "exclusive": "keep one of these keys",
@@ -79,7 +84,10 @@ def load_error(messages: str, sources: ProjectSources, uses: Sequence[VariableUs
     if re.search(r"unknown (?:shorthand )?flag|Usage:|No such command", text):
         return FlagError("This version of Docker Compose is too old", "compose-file", suggestion=INSTALL)
     mask = SecretMask(uses, sources, {})
-    return next(_known_causes(text, sources, uses), None) or _by_message(text, sources, mask)
+    if known := next(_known_causes(text, sources, uses), None):
+        return known
+    error = _by_message(text, sources, mask)
+    return invisible_cause(error, [source.file for source in sources.documents]) or error
 
 
 def _error(message: str, fix: str, position: FilePosition | None) -> FlagError:
@@ -97,14 +105,6 @@ def _known_causes(text: str, sources: ProjectSources, uses: Sequence[VariableUse
         yield from _bad_dollars(sources)
     if re.search(r"no such file|not found|is a directory|permission denied|not a file|Couldn't find", text, re.I):
         yield from (error for error in sources.missing if error.message.partition(" ")[0] in text)
-    yield from filter(
-        None,
-        (
-            no_break_space(source.file)
-            for source in sources.documents
-            if not text.isascii() or "a0" in text or "must be" in text
-        ),
-    )
     for source in sources.documents:
         if "already defined" in text:
             yield from _repeated_keys(source)
@@ -173,6 +173,10 @@ def _by_message(text: str, sources: ProjectSources, mask: SecretMask) -> FlagErr
         r"^(?:validating .*?: |failed to parse .*?: |decoding failed .*?: |\d+ error\(s\) decoding: \* )+", "", text
     )
     dotted = found[0] if (found := _PATH.search(text)) else ""
+    text = text.replace(f"{dotted} {dotted} ", f"{dotted} ").replace("a array", "a list")
+    text = re.sub(
+        r"^error (?:while interpolating|decoding) |failed to cast to expected type: (?:strconv\.\w+: )?", "", text
+    )
     unknown = _UNKNOWN.search(text)
     key = (unknown[1] or unknown[2]) if unknown else ""
     places = list(_at_path(f"{dotted}.{key}" if dotted and key else dotted or key, named or sources.documents))
@@ -189,20 +193,19 @@ def _by_message(text: str, sources: ProjectSources, mask: SecretMask) -> FlagErr
         fix = f"did you mean {near}?" if near else "remove it, correct its indentation, or start its name with x-"
         if not parent and member(node, "image") is not None:
             fix = "put the services below services:"
+        if len(parent) == 1:
+            fix = "use only letters, digits, _, . and - in a name"
         shown = redacted_text(key, is_argument=True)
         return _error(f"{shown} is not a key of {dotted or 'a Compose file'}", fix, position)
-    fix = next(
-        (fix for word, fix in _FIXES.items() if word in text.replace(dotted, "").lower().replace("import", "")), ""
-    )
-    if "conflicts with imported" in text:
-        fix = _FIXES["conflicts with imported"]
+    cause = text.replace(dotted, "").lower()
+    fix = next((fix for word, fix in _FIXES.items() if re.search(rf"(?<!im)(?<!sup){word}", cause)), "")
     if wanted := _TYPE.search(text):
         kind = (
             re.sub(r"must be an? |got \w+, want ", "", wanted[0]).replace("array", "list").replace("object", "mapping")
         )
         fix = (
             "put the value in quotes"
-            if kind.startswith("string")
+            if "string" in kind and "list" not in kind and "mapping" not in kind
             else f"write it as {'an' if kind[0] == 'i' else 'a'} {kind}"
         )
     if "unexpected type map" in text:

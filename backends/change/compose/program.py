@@ -66,7 +66,8 @@ async def run_config(program: str, options: Sequence[str], scratch: str, env: Co
     except OSError as error:
         raise refuse(f"{program} cannot be run: {error.strerror or error}", "compose-file", INSTALL) from error
     try:
-        output, messages = await asyncio.wait_for(process.communicate(), TIMEOUT)
+        async with asyncio.timeout(TIMEOUT):
+            output, messages = await process.communicate()
     except BaseException:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)

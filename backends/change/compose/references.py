@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
+from itertools import pairwise
 from typing import Any
 
 import yaml
@@ -122,7 +123,7 @@ def settle_dependencies(model: dict[str, Any], inactive: Sequence[str], written:
             TopologicalSorter({name: service.get("depends_on", ()) for name, service in services.items()}).prepare()
         except CycleError as error:
             cycle = error.args[1][::-1]
-            name, other = min(zip(cycle, cycle[1:], strict=False), key=lambda edge: is_strict(*edge))
+            name, other = min(pairwise(cycle), key=lambda edge: is_strict(*edge))
             drop(name, other, f"which makes a cycle: {' → '.join(cycle)}", "remove one of these dependencies")
         else:
             return notes

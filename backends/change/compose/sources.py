@@ -12,18 +12,17 @@ import yaml
 
 from backends import folders
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, did_you_mean, refuse
+from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, closest, refuse
 from backends.change.compose.discovery import is_env_file
 from backends.change.compose.env_file import EnvFile, estimated_values, read_env_file
 from backends.change.compose.interpolation import estimated
 from backends.change.compose.nodes import KeyPath, entries, member, members, parse_documents, text_of, walk
 from backends.change.stack.compose_file import ComposeFile, locate_cli_error
+from backends.change.stack.invisible import invisible_cause
 from backends.change.stack.limits import MAX_FILE_BYTES, checked_file
 
 MAX_FILES = 200
 _REMOTE = re.compile(r"(?:https?|git|ssh|oci)://|git@|github\.com/")
-#: A no-break space where YAML needs a space: in the indentation, after a dash or after a key.
-_NO_BREAK_SPACE = re.compile(r"^(?: *+-?| *+[\w.-]++:)\xa0", re.MULTILINE)
 
 
 @dataclass(frozen=True, eq=False)
@@ -102,15 +101,14 @@ class ProjectSources:
         try:
             roots = [root for root in parse_documents(file.text) if root.tag != "null"]
         except yaml.YAMLError as error:
-            raise BadCommand(no_break_space(file) or _syntax_error(file, error)) from None
+            raise BadCommand(_syntax_error(file, error)) from None
         if not roots:
             raise refuse(f"{'The input' if path == '-' else path} is empty", "compose-file", "start it with services:")
         documents = [YamlSource(file, root, folder, scope) for root in roots]
         for source in documents:
             if not isinstance(source.root, yaml.MappingNode):
-                if space := no_break_space(file):
-                    raise BadCommand(space)
-                raise source.refusal(source.root, "This is not a Compose file", "start the file with services:")
+                wrong = source.refusal(source.root, "This is not a Compose file", "start the file with services:")
+                raise BadCommand(invisible_cause(wrong.errors[0], [file]) or wrong.errors[0])
         return documents
 
     def _add(self, documents: Sequence[YamlSource], chain: tuple[str, ...]) -> None:
@@ -150,9 +148,9 @@ class ProjectSources:
             ):
                 is_optional = text_of(member(entry, "required")).lower() == "false"
                 for node, path in self._paths(source, [member(entry, "path") or entry]):
-                    if (os.path.exists(path) or not is_optional) and self._fits(source, node, path):
-                        if text_of(member(entry, "format")) != "raw" and path not in self.env_files:
-                            estimated_values([self._env_file(path)], source.scope.estimates)
+                    is_there = (os.path.exists(path) or not is_optional) and self._fits(source, node, path)
+                    if is_there and text_of(member(entry, "format")) != "raw" and path not in self.env_files:
+                        estimated_values([self._env_file(path)], source.scope.estimates)
             if "extends" in keys:
                 extends = keys["extends"][1]
                 base = estimated(text_of(member(extends, "service") or extends), source.scope.estimates)
@@ -198,8 +196,8 @@ class ProjectSources:
             problem, fix = "cannot be read: permission denied", "make it readable for your user"
         elif not os.path.exists(path):
             folder = os.path.dirname(path)
-            near = did_you_mean(os.path.basename(path), os.listdir(folder) if _is_listable(folder) else ())
-            problem, fix = "does not exist", near if near.startswith("did") else "create it, or correct the path"
+            near = closest(os.path.basename(path), os.listdir(folder) if _is_listable(folder) else ())
+            problem, fix = "does not exist", f"did you mean {near}?" if near else "create it, or correct the path"
         elif path == os.devnull:
             return False
         else:
@@ -212,20 +210,7 @@ def _is_listable(folder: str) -> bool:
     return os.path.isdir(folder) and os.access(folder, os.R_OK)
 
 
-def no_break_space(file: ComposeFile) -> FlagError | None:
-    """Returns an error for the first no-break space that is in the place of a space that YAML needs."""
-    found = _NO_BREAK_SPACE.search(file.text)
-    if found is None:
-        return None
-    position = file.at(file.text.count("\n", 0, found.start()) + 1, len(found[0]) - 1)
-    fix = "replace it with a normal space"
-    return FlagError("This line has a no-break space (U+00A0)", "compose-file", suggestion=fix, file=position)
-
-
 def _syntax_error(file: ComposeFile, error: yaml.YAMLError) -> FlagError:
-    if isinstance(error, yaml.reader.ReaderError):
-        position = file.at(file.text.encode().count(b"\n", 0, error.position) + 1)
-        fix = "remove it, and save the file as UTF-8"
-        return FlagError("This line has a control character", "compose-file", suggestion=fix, file=position)
     located = locate_cli_error(f"yaml: {getattr(error, 'problem', 'invalid syntax')}", [file])
-    return replace(located, suggestion=located.suggestion or "check the indentation and the quotes here and just above")
+    fix = located.suggestion or "check the indentation and the quotes here and just above"
+    return invisible_cause(located, [file]) or replace(located, suggestion=fix)

@@ -6,25 +6,33 @@ Some values are disguised before Compose reads the file. ``restore`` undoes that
 from __future__ import annotations
 
 import json
+import posixpath
 import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 import yaml
 
-from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
+from backends.change.cli.words import command_words
+from backends.change.compose.interpolation import estimated
 from backends.change.compose.locator import KeyLocator
-from backends.change.compose.nodes import members, text_of
+from backends.change.compose.nodes import entries, member, members, text_of
+from backends.change.compose.probe import RESOURCES
 from backends.change.compose.sources import YamlSource
 
 _MARK = "dnet-tui-verbatim."
+_COMMAND = "dnet-tui-command."
 _LINE_END = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 #: Compose cuts a command off at a shell operator, or refuses it. A variable may contain one.
 _SPLIT_DIFFERS = re.compile(r"[;&|<>()`#$\\]")
-_WORD = re.compile(
-    r"""#[^\n]*+|(?P<word>(?>(?:'[^']*+'|"(?>(?:[^"\\]|\\.)*)"|\\.|[^ \t\r\n'"\\])+))|(?P<open>['"\\])""", re.S
-)
-_QUOTING = re.compile(r"""'([^']*+)'|"((?>(?:[^"\\]|\\.)*))"|\\(.)""", re.DOTALL)
+#: Compose turns a date into a time, and takes an ``x-`` key of these mappings for an extension.
+_FREE_MAPPINGS = ("environment", "labels", "options", "driver_opts")
+_DATE = re.compile(r"\d{4}-\d\d?-\d\d?(?:[Tt ].*)?")
+#: The anchor and the tag before a value.
+_PROPERTIES = re.compile(r"(?>(?:(?:&\S++|!override|!reset)\s++)*)")
+#: Only the schema of ``docker stack deploy`` has this key.
+_STACK_ONLY = "cgroupns_mode"
 
 
 def disguised(text: str, documents: Sequence[YamlSource]) -> str:
@@ -36,21 +44,36 @@ def disguised(text: str, documents: Sequence[YamlSource]) -> str:
         for node, new in _disguises(source)
     }
     parts, done = [], 0
-    for (start, end), new in sorted(edits.items()):
-        if not text.startswith(("&", "!"), start) or re.match(r"!override\s++[^&]", text[start:end]):
-            tag = "!override " if text.startswith("!", start) else ""
-            parts += [text[done:start], tag, new, "\n" * len(_LINE_END.findall(text, start, end))]
-            done = end
+    for (first, end), new in sorted(edits.items()):
+        start = properties.end() if (properties := _PROPERTIES.match(text, first, end)) else first
+        parts += [text[done:start], new, "\n" * len(_LINE_END.findall(text, start, end))]
+        done = end
     return "".join([*parts, text[done:]])
 
 
 def _disguises(source: YamlSource) -> Iterator[tuple[yaml.Node, str]]:
-    for _, service in source.services.values():
-        for key, (_, node) in members(service).items():
-            if key in ("command", "entrypoint") and _SPLIT_DIFFERS.search(text_of(node)):
-                yield node, f"[{_quoted(_MARK + node.value)}]"
-            elif key == "container_name" and text_of(node):
-                yield node, _quoted(_MARK + node.value)
+    commands: set[yaml.Node] = set()
+    others: set[yaml.Node] = set()
+    for path, node in source.values:
+        if not path or path[0] not in ("services", *RESOURCES):
+            continue
+        key, text = path[2] if len(path) == 3 and path[0] == "services" else "", text_of(node)
+        if key in ("command", "entrypoint") and _SPLIT_DIFFERS.search(text):
+            commands.add(node)
+            continue
+        others.add(node)
+        if len(path) == 2 and (pair := members(node).get(_STACK_ONLY)):
+            yield pair[0], f"x-{_STACK_ONLY}"
+        elif key == "container_name" and text:
+            yield node, _quoted(_MARK + text)
+        elif _DATE.fullmatch(text):
+            yield node, _quoted(text)
+        elif len(path) > 2 and path[-1] in _FREE_MAPPINGS:
+            for name in [pair[0] for pair in members(node).values()] or entries(node):
+                if text_of(name).startswith("x-"):
+                    yield name, _quoted(_MARK + name.value)
+    # Through an alias, a command may also be a value that cannot become a list.
+    yield from ((node, f"[{_quoted(_COMMAND + node.value)}]") for node in commands - others)
 
 
 def _quoted(text: str) -> str:
@@ -59,24 +82,33 @@ def _quoted(text: str) -> str:
     )
 
 
+def unmarked(text: str) -> str:
+    """Removes the disguise of names from Compose's output or messages."""
+    return text.replace(_MARK, "")
+
+
 def restore(model: dict[str, Any], written: KeyLocator) -> None:
     """Changes Compose's output in place."""
     for key in [key for key in model if key.startswith("x-")]:
         del model[key]
+    for name, volume in model.get("volumes", {}).items():
+        for place in written.places("volumes", name, "x-cluster-spec")[:1]:
+            volume["x-cluster-spec"] = _plain(place.value, place.source)
     for name, service in model["services"].items():
         for key in ("command", "entrypoint"):
             words = service.get(key)
             if words is None:
                 service.pop(key, None)
-            elif len(words) == 1 and words[0].startswith(_MARK):
+            elif len(words) == 1 and words[0].startswith(_COMMAND):
                 try:
-                    service[key] = list(_split(words[0].removeprefix(_MARK)))
-                except ValueError:
+                    service[key] = command_words(words[0].removeprefix(_COMMAND))
+                except BadValue:
                     message, fix = f"The {key} of {name} has an unclosed quote", "close it, or write a list"
                     position = written("services", name, key)
                     raise BadCommand(FlagError(message, "compose-file", suggestion=fix, file=position)) from None
-        if "container_name" in service:
-            service["container_name"] = service["container_name"].removeprefix(_MARK)
+        for place in written.places("services", name, _STACK_ONLY)[:1]:
+            service[_STACK_ONLY] = _plain(place.value, place.source)
+        _restore_targets(name, service, written)
         if "ports" in service:
             service["ports"] = [single for port in service["ports"] for single in _single_ports(port)]
         for reference in (*service.get("secrets", ()), *service.get("configs", ())):
@@ -91,13 +123,29 @@ def restore(model: dict[str, Any], written: KeyLocator) -> None:
             service["extra_hosts"] = sorted(hosts, key=lambda host: ranks.get(re.split("[=:]", host)[0], len(order)))
 
 
-def _split(command: str) -> Iterator[str]:
-    """Splits a command into words as the docker CLI does."""
-    for found in _WORD.finditer(command):
-        if found["open"]:
-            raise ValueError
-        if found["word"]:
-            yield _QUOTING.sub(lambda q: q[1] or q[3] or re.sub(r"(?s)\\(.)", r"\1", q[2] or ""), found["word"])
+def _restore_targets(name: str, service: dict[str, Any], written: KeyLocator) -> None:
+    """Compose adds the default target of a secret, and removes the slash at the end of a mount's target."""
+    for index, secret in enumerate(service.get("secrets", ())):
+        if secret.get("target") == f"/run/secrets/{secret.get('source')}" and not written.places(
+            "services", name, "secrets", index, "target"
+        ):
+            del secret["target"]
+    mounts = {mount.get("target"): mount for mount in service.get("volumes", ())}
+    for place in written.places("services", name, "volumes"):
+        for entry in entries(place.value):
+            parts = _plain(member(entry, "target") or entry, place.source)
+            target = parts.split(":")[:2][-1] if isinstance(parts, str) else ""
+            if mount := mounts.pop(posixpath.normpath(target), None):
+                mount["target"] = target
+
+
+def _plain(node: yaml.Node, source: YamlSource) -> Any:
+    """Returns a value that Compose's output lacks. Its scalars are text."""
+    if isinstance(node, yaml.MappingNode):
+        return {name: _plain(value, source) for name, (_, value) in members(node).items()}
+    if isinstance(node, yaml.SequenceNode):
+        return [_plain(item, source) for item in node.value]
+    return estimated(text_of(node), source.scope.estimates)
 
 
 def _single_ports(port: dict[str, Any]) -> list[dict[str, Any]]:
