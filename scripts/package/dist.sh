@@ -88,7 +88,7 @@ Architecture: $architecture
 Maintainer: The dnet-tui authors <dnet-tui@localhost>
 Installed-Size: $(du -sk $root/usr | cut -f1)
 Depends: libc6 (>= $glibc), libgcc-s1 | libgcc1
-Suggests: openssh-client, docker-ce-cli | docker-cli | docker.io
+Suggests: openssh-client, docker-ce-cli | docker-cli | docker.io, docker-compose-plugin | docker-compose-v2 | docker-compose (>= 2)
 Section: admin
 Priority: optional
 Description: cockpit for Docker Swarm and Docker networks in a terminal

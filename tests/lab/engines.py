@@ -34,6 +34,11 @@ def cli_29() -> Path | None:
     return path if path.exists() else None
 
 
+def compose_programs() -> dict[str, Path]:
+    """The versions of Docker Compose that have been fetched, by the name of their folder."""
+    return {path.parts[-3]: path for path in sorted(cache_folder().glob("compose-*/bin/docker-compose"))}
+
+
 def assign(spec: LabSpec) -> LabSpec:
     """Gives an engine to each node that names none.
 

@@ -3,6 +3,9 @@
 #   current/  dockerd and containerd of Debian sid (28.5 or newer), or else of Debian 13 (26.1)
 #   old/      those of Debian 12 (20.10)
 #   cli/      the docker CLI 29 of conda-forge, where micromamba is installed
+#   compose-current/  Docker Compose of Debian sid (2.40 or newer), or else of Debian 13
+#   compose-old/      that of Debian 13 (2.26), which the container image has
+#   compose-5/        that of conda-forge, where micromamba is installed
 # A folder that exists is kept: delete it to fetch it again.
 set -eu
 
@@ -20,21 +23,32 @@ private_apt() {
         -o Acquire::Retries=2 "$@"
 }
 
-# fetch SUITE NAME: fails unless the programs also run with this machine's libraries.
-fetch() {
+# unpack SUITE PACKAGE...: into $work/root.
+unpack() {
     rm -rf "$work/debs" "$work/root"
     mkdir -p "$work/lists/partial" "$work/debs" "$work/root" || return
     chown _apt "$work/debs"
     echo "deb [signed-by=$keyring] http://deb.debian.org/debian $1 main" >"$work/sources.list"
     private_apt update --error-on=any || return
-    (cd "$work/debs" && private_apt download docker.io containerd) || return
+    shift
+    (cd "$work/debs" && private_apt download "$@") || return
     for deb in "$work"/debs/*.deb; do
         dpkg -x "$deb" "$work/root" || return
     done
+}
+
+# fetch SUITE NAME: fails unless the programs also run with this machine's libraries.
+fetch() {
+    unpack "$1" docker.io containerd || return
     for program in dockerd containerd; do
         "$(find "$work/root" -type f -path "*bin/$program")" --version || return
     done
     mv "$work/root" "$cache/$2"
+}
+
+# fetch_compose SUITE NAME
+fetch_compose() {
+    unpack "$1" docker-compose && "$work/root/usr/bin/docker-compose" version && mv "$work/root/usr" "$cache/$2"
 }
 
 if [ ! -d "$cache/current" ] && ! fetch sid current; then
@@ -48,4 +62,16 @@ if [ ! -x "$cache/cli/bin/docker" ]; then
     rm -rf "$cache/cli"
     micromamba create -q -y -p "$cache/cli" --override-channels -c conda-forge 'docker-cli=29' ||
         echo "WARNING: the docker CLI 29 is not available (it needs micromamba); tests use its recordings." >&2
+fi
+if [ ! -d "$cache/compose-current" ] && ! fetch_compose sid compose-current; then
+    echo "WARNING: Debian sid's Compose is not available; the lab's current Compose is Debian 13's 2.26." >&2
+    fetch_compose trixie compose-current
+fi
+if [ ! -d "$cache/compose-old" ]; then
+    fetch_compose trixie compose-old
+fi
+if [ ! -x "$cache/compose-5/bin/docker-compose" ]; then
+    rm -rf "$cache/compose-5"
+    micromamba create -q -y -p "$cache/compose-5" --override-channels -c conda-forge --no-deps 'docker-compose=5' ||
+        echo "WARNING: Compose 5 is not available (it needs micromamba); tests use Debian's versions." >&2
 fi

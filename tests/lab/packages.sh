@@ -47,3 +47,10 @@ if [ -n "$(missing)" ]; then
         $(missing)
 fi
 sh "$(dirname "$0")/fetch_engines.sh"
+
+# Debian 12 has only Compose 1, so the fetched one becomes the docker CLI's plugin. One that is there already stays.
+plugin=/usr/local/lib/docker/cli-plugins/docker-compose
+if [ ! -e "$plugin" ]; then
+    mkdir -p "$(dirname "$plugin")"
+    ln -sf "${DNET_LAB_ENGINES:-/var/cache/dnet-tui-lab}/compose-current/bin/docker-compose" "$plugin"
+fi

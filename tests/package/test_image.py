@@ -47,6 +47,11 @@ def test_shell_in_a_container_on_another_node(swarm: Lab) -> None:
     assert swarm.manager.run("find", "/home/ops/.local", "!", "-user", "ops") == ""
 
 
+def test_the_image_has_compose(swarm: Lab) -> None:
+    version = swarm.manager.docker("run", "--rm", "--entrypoint=docker", "dnet-tui", "compose", "version", "--short")
+    assert int(version.split(".")[0]) >= 2
+
+
 def test_local_node_commands_run_on_the_host(swarm: Lab) -> None:
     facts = (
         "id; readlink /proc/self/ns/mnt /proc/self/ns/net; grep CapEff /proc/self/status; echo [$DNET_TUI_CONTAINER]"

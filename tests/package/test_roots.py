@@ -109,6 +109,7 @@ def test_the_deb_leaves_nothing_behind(swarm: Lab, unpack: Callable[[str], Path]
     with Tmux(inside(swarm, root, "dnet-tui", "-v", "containers")) as app:
         shell_on_a_worker(app, swarm)
     assert run(swarm, root, "dpkg", "--verify", "dnet-tui") == ""
+    assert "docker-compose-plugin" in run(swarm, root, "dpkg-query", "-W", "-f=${Suggests}", "dnet-tui")
     # AND removed, THEN only the user's state and dpkg's database are left
     run(swarm, root, "dpkg", "-r", "dnet-tui")
     assert [path for path in files(root) ^ before if not str(path).startswith(("root/.local", "var/lib/dpkg"))] == []

@@ -7,8 +7,9 @@ COPY dnet-tui-*-linux-*.tar.gz /tmp/
 RUN mkdir /dnet-tui && tar -xzf /tmp/dnet-tui-*-linux-"$(uname -m)".tar.gz -C /dnet-tui --strip-components 1
 
 FROM $BASE
-# The docker CLI parses compose files, and ssh its configuration; nano is the editor. If the base has them, nothing is fetched.
-RUN packages="ca-certificates docker-cli libcap2-bin nano openssh-client tzdata"; \
+# The docker CLI and Compose parse compose files, and ssh its configuration; nano is the editor.
+# If the base has them, nothing is fetched.
+RUN packages="ca-certificates docker-cli docker-compose libcap2-bin nano openssh-client tzdata"; \
     dpkg -s $packages >/dev/null 2>&1 || { \
       apt-get update && apt-get install -y --no-install-recommends $packages && rm -rf /var/lib/apt/lists/*; }
 # With --privileged this nsenter enters the host as any user; what it starts there has that user's rights only.
