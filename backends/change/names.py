@@ -59,6 +59,8 @@ def matching(snapshot: Snapshot, kind: Kind, text: str) -> Sequence[Findable]:
     if kind is Kind.NODE and text == "self":
         return [node for node in snapshot.nodes.values() if node.id == snapshot.node_id]
     matches: list[Findable] = _named(getattr(snapshot, f"{kind}s").values(), text)
+    if kind is Kind.CONFIG and not matches:
+        return _named(snapshot.own_configs.values(), text)
     own = [thing for thing in matches if getattr(thing, "node_id", "") in ("", snapshot.node_id)]
     return own or matches
 

@@ -51,3 +51,5 @@ STACK_LABEL = "com.docker.stack.namespace"
 REVISION_LABEL, LOCK_LABEL = "dnet-tui.revision", "dnet-tui.lock"
 #: Label of a service whose stack is stopped. Its value is the replica count to start with, or ``global``.
 STOPPED_LABEL = "dnet-tui.stopped"
+#: No node meets this constraint. It stops a global service, which has no replica count to set to 0.
+STOPPED_CONSTRAINT = "node.id==dnet-tui-stopped"

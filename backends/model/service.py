@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from backends.model.base import STACK_LABEL, Key, Kind, Value
+from backends.model.base import STACK_LABEL, STOPPED_CONSTRAINT, STOPPED_LABEL, Key, Kind, Value
 
 #: Label of a temporary copy of a service, and of its container. Its value is the name of the original.
 ONE_OFF_LABEL = "dnet-tui.copy-of"
@@ -191,6 +191,11 @@ class Service(Value, frozen=True, kw_only=True):
     def is_one_off(self) -> bool:
         """True for a temporary copy of another service. Its state never needs attention."""
         return ONE_OFF_LABEL in self.labels
+
+    @property
+    def is_stopped(self) -> bool:
+        """True if the service was stopped with its stack, and has not been scaled up since."""
+        return STOPPED_LABEL in self.labels and (self.replicas == 0 or STOPPED_CONSTRAINT in self.constraints)
 
     @property
     def is_rolled_back(self) -> bool:

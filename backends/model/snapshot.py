@@ -114,6 +114,8 @@ class Snapshot:
     secrets: Mapping[str, Secret] = field(default_factory=_empty)
     stacks: Mapping[str, Stack] = field(default_factory=_empty)
     """Stacks by name, derived from the objects' stack labels."""
+    own_configs: Mapping[str, Config] = field(default_factory=_empty)
+    """The revisions and locks of all stacks, by ID. They are not in ``configs``."""
     relays: Mapping[str, RelayService] = field(default_factory=_empty)
     """The services of all Swarm links, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
     relays_seen: Mapping[str, RelayService] = field(default_factory=_empty)

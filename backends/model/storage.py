@@ -120,6 +120,8 @@ class Stack(Value, frozen=True, kw_only=True):
     networks: tuple[str, ...] = ()
     configs: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
+    own_configs: tuple[str, ...] = ()
+    """The configs that hold its revisions."""
     created: float | None = None
     """Creation time of the stack's oldest service."""
 

@@ -8,7 +8,7 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from backends.model import Mode, Node, Service, Task
+from backends.model import STOPPED_LABEL, Mode, Node, Service, Task
 from backends.model.service import ONE_OFF_LABEL
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.severity import Severity, severity
@@ -173,6 +173,11 @@ def service_health(
         return ServiceHealth("running" if running else "stopped", running, running, reason, error, slots=slots)
     if service.is_job:
         return _job(base, service, tasks, waiting)
+    if service.is_stopped:
+        before = service.labels[STOPPED_LABEL]
+        reason = "stopped with its stack" + (f", from {before} to 0 replicas" if before.isdecimal() else "")
+        reason += f"; {running} still running" if running else ""
+        return ServiceHealth("stopped", running, 0, reason, slots=slots)
     if wanted == 0:
         if service.mode is Mode.GLOBAL:
             return replace(base, state="pending", reason="no node can run its tasks")

@@ -19,11 +19,12 @@ from backends.change.stack.revisions import object_name
 from backends.change.steps import Lookup, inspect, query, segment
 from backends.errors import BackendError, Conflict, NotFound
 from backends.model import LOCK_LABEL
+from backends.model.own_configs import LOCK_EXPIRY
 from backends.state.wording import duration
 from backends.wire import rfc3339
 
 #: Seconds between renewals, and seconds without a renewal after which others may take the lock.
-_RENEW_INTERVAL, EXPIRY = 15.0, 60.0
+_RENEW_INTERVAL, EXPIRY = 15.0, LOCK_EXPIRY
 _RELEASE_TIMEOUT = 5.0
 _USER, _PROCESS, _RENEWAL = (f"{LOCK_LABEL}.{name}" for name in ("user", "process", "renewal"))
 #: Tokens of the locks that this process holds.

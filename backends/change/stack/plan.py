@@ -179,6 +179,8 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
         for label in ("services", "networks", "secrets", "configs")
     }
     facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed.items() if object_names]
+    if revisions := sum(config.stack in request.names for config in snapshot.own_configs.values()):
+        facts.append(("revisions", f"{revisions} removed with the stack, so it cannot be rolled back"))
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(
         ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")

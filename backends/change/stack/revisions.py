@@ -24,6 +24,7 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.stopping import started
 from backends.change.steps import Lookup, filters, query
 from backends.model import REVISION_LABEL, STACK_LABEL
+from backends.model.own_configs import STATUS_LABEL
 from backends.wire import rfc3339
 
 FORMAT = 1
@@ -31,7 +32,6 @@ FORMAT = 1
 KEPT = 10
 #: Size limits of one revision, as stored and after decompression. Docker 20.10 allows 500 KiB for a config.
 MAX_BYTES, _MAX_EXPANDED = 400 << 10, 32 << 20
-STATUS_LABEL = f"{REVISION_LABEL}.status"
 
 
 class RevisionStatus(StrEnum):

@@ -6,9 +6,7 @@ import copy
 
 from backends.change.spec import Spec, assign, ensure_dict, nested, replicas
 from backends.model import STOPPED_LABEL
-
-#: No node meets this constraint. A global service has no replica count to set to 0.
-_NO_NODE = "node.id==dnet-tui-stopped"
+from backends.model.base import STOPPED_CONSTRAINT
 
 
 def is_job(spec: Spec) -> bool:
@@ -19,11 +17,14 @@ def stopped(spec: Spec) -> Spec:
     """Returns the spec without tasks. A label keeps the replica count, so that anyone can start the service again."""
     count, result = replicas(spec), copy.deepcopy(spec)
     constraints = nested(spec, "TaskTemplate", "Placement", "Constraints") or []
-    if is_job(spec) or count == 0 or (count is None and _NO_NODE in constraints):
+    if is_job(spec) or count == 0 or (count is None and STOPPED_CONSTRAINT in constraints):
         return spec
     ensure_dict(result, "Labels")[STOPPED_LABEL] = "global" if count is None else str(count)
     if count is None:
-        ensure_dict(ensure_dict(result, "TaskTemplate"), "Placement")["Constraints"] = [*constraints, _NO_NODE]
+        ensure_dict(ensure_dict(result, "TaskTemplate"), "Placement")["Constraints"] = [
+            *constraints,
+            STOPPED_CONSTRAINT,
+        ]
     else:
         result["Mode"]["Replicated"]["Replicas"] = 0
     return result
@@ -36,7 +37,11 @@ def started(spec: Spec) -> Spec:
     result = copy.deepcopy(spec)
     count = result["Labels"].pop(STOPPED_LABEL)
     if placement := nested(result, "TaskTemplate", "Placement"):
-        assign(placement, "Constraints", [text for text in placement.get("Constraints") or () if text != _NO_NODE])
+        assign(
+            placement,
+            "Constraints",
+            [text for text in placement.get("Constraints") or () if text != STOPPED_CONSTRAINT],
+        )
     if replicas(spec) == 0 and not is_job(spec) and count.isdecimal():
         result["Mode"]["Replicated"]["Replicas"] = int(count)
     return result

@@ -14,9 +14,11 @@ from typing import Any, TypeVar, cast
 
 from backends.model import (
     EMPTY,
+    LOCK_LABEL,
     Caches,
     Changes,
     ClockOffset,
+    Config,
     Container,
     Event,
     Key,
@@ -199,6 +201,11 @@ class SnapshotDraft:
             if kind in _STACKED and _stack_of(old)[0]:
                 self._restack = True
 
+    def own_config_changed(self, config: Config) -> None:
+        """Reports the stack of a revision or lock as changed."""
+        self.changed(Key(Kind.STACK, config.stack or config.labels.get(LOCK_LABEL, "")))
+        self._restack |= bool(config.stack)
+
     def mark(self, key: Key, at: float) -> None:
         """Records that the snapshot's data for the object ``key`` was up to date at time ``at``.
 
@@ -258,7 +265,7 @@ class SnapshotDraft:
 
     def _rebuild_stacks(self) -> None:
         members: dict[str, dict[str, list[Any]]] = defaultdict(lambda: defaultdict(list))
-        for field in map(FIELDS.__getitem__, _STACKED):
+        for field in (*map(FIELDS.__getitem__, _STACKED), "own_configs"):
             for item in self.field(field).values():
                 if item.stack:
                     members[item.stack][field].append(item)

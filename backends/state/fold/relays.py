@@ -1,4 +1,4 @@
-"""Keeps the objects of Swarm links apart from the user's objects."""
+"""Keeps the objects of Swarm links, and the revisions and locks of stacks, apart from the user's objects."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import cast
 from msgspec.structs import replace
 
 from backends.model import Config, Event, Key, Kind, Network, RelayService, Service
+from backends.model.own_configs import is_own_config, parse_own_name
 from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, RUN_LABEL, USER_LABEL, is_relay
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.inputs import Listing
@@ -15,25 +16,29 @@ from backends.state.fold.inputs import Listing
 _KINDS = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG)
 #: Maximum size of ``Snapshot.relays_seen``.
 _MAX_SEEN = 2000
-#: Field of a snapshot that holds the links' objects of each kind. Their configs are not kept.
-_FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks"}
+#: Field of a snapshot that holds these objects of each kind. The configs of links are not kept.
+_FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks", Kind.CONFIG: "own_configs"}
 
 
 def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
-    """Stores the objects of Swarm links that ``listing`` has, and returns the listing without them."""
+    """Stores dnet-tui's own objects that ``listing`` has, and returns the listing without them."""
     kind = listing.kind
     if kind not in _KINDS:
         return listing
     items = cast(Sequence[Service | Network | Config], listing.items)
     found = {item.id: item for item in items if is_relay(item.name, item.labels)}
-    if kind in _FIELDS and listing.authority and listing.stop is None:
-        _store(draft, listing, found)
+    kept = found
+    if kind is Kind.CONFIG:
+        kept = {item.id: item for item in items if isinstance(item, Config) and is_own_config(item)}
+        found |= kept
+    if listing.authority and listing.stop is None:
+        _store(draft, listing, kept)
     return replace(listing, items=[item for item in items if item.id not in found]) if found else listing
 
 
 def _store(draft: SnapshotDraft, listing: Listing, found: dict[str, Service | Network | Config]) -> None:
     kind, at, scope = listing.kind, listing.at, listing.scope
-    if (draft.listed(kind, listing.node_id, swarm=kind is Kind.SERVICE) or at) > at:
+    if (draft.listed(kind, listing.node_id, swarm=kind is not Kind.NETWORK) or at) > at:
         return
     for id in found.keys() | draft.field(_FIELDS[kind]).keys():
         key, item = Key(kind, id), found.get(id)
@@ -59,9 +64,9 @@ def _relay(service: Service) -> RelayService:
 
 
 def put_relay(draft: SnapshotDraft, key: Key, value: RelayService | Network | Config | None) -> bool:
-    """Stores an object of a Swarm link, or removes it if ``value`` is ``None``. Returns whether anything changed."""
+    """Stores one of dnet-tui's objects, or removes it if ``value`` is ``None``. Returns whether anything changed."""
     field = _FIELDS.get(key.kind)
-    if field is None or draft.field(field).get(key.id) == value:
+    if field is None or (old := draft.field(field).get(key.id)) == value:
         return False
     if value is None:
         del draft.map(field)[key.id]
@@ -74,7 +79,10 @@ def put_relay(draft: SnapshotDraft, key: Key, value: RelayService | Network | Co
         seen[key.id] = value
         if len(seen) > _MAX_SEEN:
             del seen[next(iter(seen))]
-    draft.links_changed = True
+    if isinstance(config := value or old, Config):
+        draft.own_config_changed(config)
+    else:
+        draft.links_changed = True
     return True
 
 
@@ -105,7 +113,12 @@ def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
 
 
 def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
-    """Returns the entry of the event log for a described event; ``None`` if it is a detail of a Swarm link."""
+    """Returns the entry of the event log for a described event; ``None`` if it is a detail of dnet-tui's work."""
+    if event.type == "config" and (own := parse_own_name(event.name)) and draft.get(Kind.CONFIG, event.id) is None:
+        stack, number = own
+        if not number or event.action != "create":
+            return None
+        return replace(event, type="stack", action="update", id=stack, name=stack, text=f"revision {number} recorded")
     if not _has_relay_name(draft, event):
         return event
     if event.type != "service":
