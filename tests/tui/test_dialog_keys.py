@@ -21,6 +21,7 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.verbs import verb_of
 from backends.files.writing import Overwrite
 from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
@@ -34,6 +35,7 @@ from tui.screens.change.network_prune import PruneDialog
 from tui.screens.change.node_dialog import availability_dialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
 from tui.screens.change.prompts import ConfirmPrompt
+from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.form.conflict import ConflictDialog
 from tui.screens.helper_consent import HelperConsentDialog
@@ -89,7 +91,8 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
         lambda: NetworkInUseDialog(workspace, network, networks),
         lambda: ConnectDialog(workspace, service.key),
         lambda: availability_dialog(workspace, (node.key,)),
-        lambda: FileErrorDialog(workspace, FlagError("", "Wrong."), FilePosition("-", 1), ignore),
+        lambda: FileErrorDialog(workspace, [FlagError("Wrong.", file=FilePosition("-", 1))], ignore),
+        lambda: UsageDialog(workspace, verb_of(prepared.plan.request), ""),
         lambda: ConflictDialog(workspace, stub, "", ignore),
         lambda: HelperConsentDialog(workspace, (), ignore, optional=True),
         lambda: ReachDialog(workspace, ignore, Choices(obstacles={}, plans=(RelayPlan("n"),)), (), optional=False),

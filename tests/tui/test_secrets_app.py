@@ -41,7 +41,7 @@ async def test_the_lines_around_an_error_in_a_file_have_no_secrets() -> None:
             "a.yaml", 1, 0, ("    imge: db", "      - DB_PASSWORD=my hunter2", "      DB_PW: hunter2")
         )
         s.app.workspace.dialog.open(
-            FileErrorDialog(s.app.workspace, FlagError("imge is not allowed"), position, lambda: None)
+            FileErrorDialog(s.app.workspace, [FlagError("imge is not allowed", file=position)], lambda _: None)
         )
         await s.see("DB_PW: ***")
         assert "hunter2" not in screen_text(s.app)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Kind
-from tui.actions.handlers import Prompts, can_change_row, needs_manager
+from tui.actions.handlers import OpensForm, Prompts, can_change_row, needs_manager
 from tui.actions.spec import ActionContext, ActionSpec
 
 _STACK = frozenset({Kind.STACK})
@@ -20,7 +20,7 @@ STACKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="stack.new",
         title="new",
-        help="Deploys a stack from a compose file; tab completes the path, and the stack name goes last.",
+        help="Deploys a Compose project as a stack; first shows what changes.",
         keys=("n",),
         low_priority=True,
         views=_STACKS,
@@ -28,12 +28,25 @@ STACKS: tuple[ActionSpec, ...] = (
         footer=3,
         changes=True,
         when=needs_manager,
-        run=lambda context: context.ui.edit_command("docker stack deploy --compose-file "),
+        run=OpensForm("stack-deploy"),
+    ),
+    # The typed command is read by ``tui.actions.line.own_lines``; the palette opens the form.
+    ActionSpec(
+        id="stack.deploy",
+        title="deploy",
+        help="Deploys a Compose project, by default the one in the working directory; --plan is a dry run.",
+        low_priority=True,
+        group="Program",
+        verb="deploy",
+        arguments="[-c FILE]… [STACK]",
+        changes=True,
+        when=needs_manager,
+        run=OpensForm("stack-deploy"),
     ),
     ActionSpec(
         id="stack.redeploy",
         title="redeploy",
-        help="Redeploys the stack from its last compose file; first shows what changes.",
+        help="Repeats the stack's last deploy from this machine, or else opens the deploy form.",
         keys=("E",),
         low_priority=True,
         kinds=_STACK,

@@ -6,12 +6,14 @@ It shows a summary, warnings, the values that change, the tasks that move and th
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Sequence
 
+from backends import folders
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.effects import PredictedEffect
 from backends.change.plan import Plan
-from backends.change.plan_summary import ChangedValue, DeployAction, Effect, ServiceChange
+from backends.change.plan_summary import ChangedValue, DeployAction, Effect, FileNote, ServiceChange, Variable
 from backends.change.predict.drain import DisplacedTasks, Drain
 from backends.change.predict.quorum import ManagerCounts, QuorumChange
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
@@ -27,15 +29,19 @@ from tui.text.symbols import bullet, sym
 LABEL_WIDTH = 12
 #: Minimum width for tables with all of their columns.
 FULL_TABLE_WIDTH = 90
+#: Maximum rows of a warning or fact about a stack, which may list many services or end with a command.
+_STACK_ROWS = 20
 
 
 def plan_rows(plan: Plan, cells: int) -> list[Line]:
     """Renders the body of the dialog that confirms a change: what would happen, warnings and the docker command."""
+    limit = _STACK_ROWS if plan.services else 0
     return [
         BLANK,
         *_summary(plan, cells),
+        *_listed_below(plan, cells),
         *_errors(plan, cells),
-        *_warnings([text for text in plan.all_warnings if text not in plan.footnotes], cells),
+        *_warnings([text for text in plan.all_warnings if text not in plan.footnotes], cells, limit or 3),
         *_notes(plan, cells),
         *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
         *_volumes(lost_volumes(plan.effects), cells),
@@ -45,9 +51,47 @@ def plan_rows(plan: Plan, cells: int) -> list[Line]:
         *_alternatives(plan, cells),
         *_warnings(plan.footnotes, cells),
         BLANK,
-        *(row for word, text in plan.facts for row in _fact(word, text, cells)),
+        *(row for word, text in plan.facts for row in _fact(word, text, cells, limit or 4)),
         *_fact("command", plan.redacted_command, cells),
+        *_file_notes("No effect in Swarm", [note for note in plan.file_notes if not note.translated], cells),
+        *_file_notes("Translated", [note for note in plan.file_notes if note.translated], cells),
+        *_variables(plan.variables, cells),
     ]
+
+
+def _listed_below(plan: Plan, cells: int) -> list[Line]:
+    """Counts the notes and variables of a Compose project, since their lists may need scrolling."""
+    translated = sum(note.translated for note in plan.file_notes)
+    counts = (
+        (len(plan.file_notes) - translated, "key", " without effect"),
+        (translated, "key", " translated"),
+        (len(plan.variables), "variable", ""),
+    )
+    text = ", ".join(f"{plural(count, noun)}{rest}" for count, noun, rest in counts if count)
+    return hanging_rows(("Listed below: ", "muted"), text, cells) if text else []
+
+
+def _file_notes(title: str, notes: Sequence[FileNote], cells: int) -> list[Line]:
+    """Lists keys of Compose files by file and line."""
+    out = section(title, plural(len(notes), "key"), cells) if notes else []
+    paths = list(dict.fromkeys(note.file.path for note in notes if note.file is not None))
+    names = [os.path.basename(path) for path in paths]
+    for path, name in zip(paths, names, strict=True):
+        shown = folders.abbreviate(path) if names.count(name) > 1 else "the input" if path == "-" else name
+        out.append(cut_line(muted(shown), cells))
+        located = [(note.file.line, note) for note in notes if note.file is not None and note.file.path == path]
+        for number, note in sorted(located, key=lambda pair: pair[0]):
+            out += hanging_rows((f"{number:4}  ", "muted"), f"{note.key} {note.message}", cells)
+    unlocated = (note.text for note in notes if note.file is None)
+    return [*out, *(row for text in unlocated for row in hanging_rows(("   -  ", "muted"), text, cells))]
+
+
+def _variables(variables: Sequence[Variable], cells: int) -> list[Line]:
+    if not variables:
+        return []
+    rows = [(one.name, one.value or muted("empty"), muted(one.origin)) for one in variables]
+    out = section("Variables", plural(len(variables), "variable"), cells)
+    return [*out, *grid(("NAME", "VALUE", "FROM"), rows, cells, "lll", "mml")]
 
 
 def _summary(plan: Plan, cells: int) -> list[Line]:
@@ -72,12 +116,12 @@ def _notes(plan: Plan, cells: int) -> list[Line]:
     return [((row, "muted"),) for text in notes for row in wrap(text, cells, limit=2)]
 
 
-def _warnings(texts: Sequence[str], cells: int) -> list[Line]:
+def _warnings(texts: Sequence[str], cells: int, limit: int = 3) -> list[Line]:
     out: list[Line] = [BLANK] if texts else []
     if len(texts) > 1:
         out.append(line(bullet("look"), (f"{len(texts)} warnings", "strong bold")))
     mark = (f"{sym('look')} " if len(texts) == 1 else "- ", "warn")
-    return [*out, *(row for text in texts for row in hanging_rows(mark, text, cells, limit=3))]
+    return [*out, *(row for text in texts for row in hanging_rows(mark, text, cells, limit=limit))]
 
 
 def section(title: str, right: str, cells: int) -> list[Line]:
@@ -222,8 +266,8 @@ def _alternatives(plan: Plan, cells: int) -> list[Line]:
     return out
 
 
-def _fact(label: str, text: str, cells: int) -> list[Line]:
-    return hanging_rows((label.ljust(LABEL_WIDTH), "muted"), text, max(20 + LABEL_WIDTH, cells), limit=4)
+def _fact(label: str, text: str, cells: int, limit: int = 4) -> list[Line]:
+    return hanging_rows((label.ljust(LABEL_WIDTH), "muted"), text, max(20 + LABEL_WIDTH, cells), limit=limit)
 
 
 def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:

@@ -9,6 +9,7 @@ from itertools import takewhile
 
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, Severity
+from backends.change.request import OWN_PROGRAM
 from backends.redaction import redacted_text
 from backends.state.wording import listing, plural
 from tui.details.command import command_lines
@@ -328,7 +329,9 @@ def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Li
 def foot_row(form: Form) -> Line:
     """Renders the note below a form's fields: what ``*`` means, and how to find the other docker flags."""
     star = "* required. " if any(field.required for field in form.group.fields) else ""
-    find, flags = form.keys.shown("form.find"), f"other flags of docker {sent_as(form.spec)}"
+    command = sent_as(form.spec)
+    find = form.keys.shown("form.find")
+    flags = f"other flags of {command if command.startswith(OWN_PROGRAM) else f'docker {command}'}"
     rest = f"Press {find} for the {flags}." if find else f"See the sections for the {flags}."
     rest = rest if form.page == 0 and len(form.groups) > 1 else ""
     return ((f" {star}{rest}", "faint"),)

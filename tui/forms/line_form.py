@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from tui.actions.line.complete_change import docker_start
 from tui.actions.line.context import LineContext
+from tui.actions.line.own_lines import OWN_LINE, spelled_out
 from tui.locations import Location
 
 
@@ -22,7 +23,7 @@ def has_form(text: str) -> bool:
     from tui.forms.registry import BY_SUBCOMMAND
 
     words = _words(text[docker_start(text)[0] :])
-    return words in BY_SUBCOMMAND
+    return words in BY_SUBCOMMAND or words[:1] == ("deploy",)
 
 
 def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
@@ -34,8 +35,8 @@ def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
     from tui.forms.registry import BY_SUBCOMMAND, form, form_location
     from tui.forms.values import pasted_line
 
-    line = text[docker_start(text)[0] :].strip()
-    if "docker" not in line.split()[:4]:
+    line = spelled_out(text[docker_start(text)[0] :].strip(), line_ctx.keymap)
+    if "docker" not in line.split()[:4] and not OWN_LINE.match(line):
         line = f"docker {line}"
     words = _words(line)
     name = BY_SUBCOMMAND.get(words)

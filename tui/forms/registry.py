@@ -26,6 +26,7 @@ FORMS: dict[str, str] = {
     "node-update": "tui.forms.swarm.node:SPEC",
     "service-edit": "tui.forms.service.edit:SPEC",
     "service-duplicate": "tui.forms.service.edit:DUPLICATE",
+    "stack-deploy": "tui.forms.stack:SPEC",
     "config-create": "tui.forms.data.create:CONFIG",
     "config-duplicate": "tui.forms.data.create:DUPLICATE",
     "config-next": "tui.forms.data.next:CONFIG",
@@ -45,6 +46,7 @@ BY_SUBCOMMAND: dict[tuple[str, ...], str] = {
     ("swarm", "ca"): "swarm-ca",
     ("node", "update"): "node-update",
     ("service", "update"): "service-edit",
+    ("dnet-tui", "deploy"): "stack-deploy",
     ("config", "create"): "config-create",
     ("secret", "create"): "secret-create",
 }

@@ -258,6 +258,8 @@ class FormSpec:
     """Returns the initial values of a new form. They are discarded if a docker command prefills the form, so that the
     command keeps docker's defaults.
     """
+    pasted: Callable[[str], Values] = lambda _: {}
+    """Returns the field values that pasted text stands for; empty if it is ordinary text."""
     extra: ExtraFields = ExtraFields()
     engine: TargetEngine = TargetEngine()
     side: Callable[[FormView, int], Sequence[Line]] = lambda *_: ()

@@ -14,8 +14,9 @@ from backends.change.cli.flags import OptionSet
 from backends.change.cli.value_types import COMMAND
 from backends.change.cli.words import command_words, first_command
 from backends.change.line import docker_words, is_change, parse_line
-from backends.change.request import Request
+from backends.change.request import OWN_PROGRAM, Request
 from backends.change.verbs import verb_of
+from tui.actions.line.own_lines import without_script_flags
 from tui.forms.fields import InputType, arguments
 from tui.forms.spec import FormSpec, Values
 
@@ -83,12 +84,13 @@ def pasted_line(text: str, environment: CommandEnvironment | None = None) -> Pas
     """Parses pasted text as a docker command that changes something, such as ``docker service create``.
 
     Returns ``None`` if the text is not such a command. An invalid command is returned with its errors. The text must
-    include the word ``docker``, so that an ordinary field value is not mistaken for a command.
+    start with the program's name, so that an ordinary field value is not mistaken for a command.
     """
     words = first_command(text)
     whole = docker_words(words)
-    if isinstance(whole, FlagError) or whole == words or not is_change(text):
+    if isinstance(whole, FlagError) or not is_change(text) or (whole == words and words[0].text != OWN_PROGRAM):
         return None
+    text = without_script_flags(text)[0]
     parsed = parse_line(text, environment)
     if isinstance(parsed, Request):
         return PastedCommand(verb_of(parsed).words, parsed)

@@ -27,6 +27,13 @@ _SECRET_OPTIONS: Mapping[str, tuple[str, ...]] = {
     "nano": ("--ignorercfiles",),
     "emacs": ("--eval", "(setq make-backup-files nil auto-save-default nil)"),
 }
+#: The arguments that open a file at a line, by editor.
+_AT_LINE: Mapping[str, tuple[str, ...]] = {
+    **dict.fromkeys(("vi", "vim", "nvim", "gvim", "nvi", "vis", "kak", "nano", "pico"), ("+{line}", "{path}")),
+    **dict.fromkeys(("emacs", "emacsclient", "mg", "micro", "joe", "ne", "mcedit", "gedit"), ("+{line}", "{path}")),
+    **dict.fromkeys(("code", "code-insiders", "codium", "cursor"), ("--goto", "{path}:{line}")),
+    **dict.fromkeys(("subl", "sublime_text", "hx", "helix", "zed"), ("{path}:{line}",)),
+}
 #: Seconds an editor gets to exit when the program terminates first.
 _TIMEOUT = 2.0
 
@@ -55,18 +62,28 @@ def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = Fa
     executable = shutil.which(folders.expand(args[0]))
     if executable is None:
         raise EditorError(f"{name} is set to {args[0]}, which is not installed.")
-    real = Path(executable).resolve().name.partition(".")[0]  # vi is usually a link to vim.basic or vim.tiny
-    return (executable, *args[1:], *(_SECRET_OPTIONS.get(real, ()) if secret else ()))
+    return (executable, *args[1:], *(_SECRET_OPTIONS.get(_real_name(executable), ()) if secret else ()))
 
 
-async def edit_file(ui: Suspendable, path: Path, *, secret: bool = False) -> None:
-    """Opens a file in the user's editor and waits until the editor exits.
+def _real_name(executable: str) -> str:
+    return Path(executable).resolve().name.partition(".")[0]  # vi is usually a link to vim.basic or vim.tiny
+
+
+def file_arguments(executable: str, path: Path, line: int = 0) -> tuple[str, ...]:
+    """Returns the arguments with which an editor opens ``path``, at ``line`` if its syntax for that is known."""
+    known = _AT_LINE.get(_real_name(executable)) or _AT_LINE.get(Path(executable).name)
+    name = str(path.absolute())  # a relative name may look like an option
+    return tuple(word.format(path=name, line=line) for word in known) if known and line > 0 else (name,)
+
+
+async def edit_file(ui: Suspendable, path: Path, *, line: int = 0, secret: bool = False) -> None:
+    """Opens a file in the user's editor, at ``line`` if possible, and waits until the editor exits.
 
     Raises ``EditorError`` if the editor cannot start or exits with a non-zero code, as after Vim's ``:cq``. The edit
     should then be discarded.
     """
     command = editor_command(secret=secret)
-    if code := await run_in_terminal(ui, *command, str(path)):
+    if code := await run_in_terminal(ui, *command, *file_arguments(command[0], path, line)):
         raise EditorError(f"{Path(command[0]).name} exited with code {code}, so the edit was discarded.")
 
 

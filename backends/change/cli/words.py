@@ -30,8 +30,8 @@ _PROMPT = (
     r"|(?:[\w-]+:)?[~/](?:[\w/+-]*|[\w/.+-]*(?= ?[$%❯>]))|[\w.-]+(?=[$#]))?[^\S\r\n]*+[$#%>❯»λ]+"
     r"|➜ +[^\s'\"]+(?: git:\([^)\s]*\))?(?: ✗)?(?=\s))"
 )
-#: The beginning of a docker command.
-_DOCKER = r"(?:sudo|(?:/[\w./-]+/)?docker)(?![\w./:=-])"
+#: The beginning of a docker command, or of one of dnet-tui's own.
+_DOCKER = r"(?:sudo|dnet-tui|(?:/[\w./-]+/)?docker)(?![\w./:=-])"
 _PROMPTED = re.compile(rf"{_PROMPT}[^\S\r\n]*+(?={_DOCKER})")
 #: A prompt that includes a name: whatever follows it is a command.
 _NAMED_PROMPT = re.compile(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import ClassVar, Self
 
 from backends.change.cli import value_types as types
@@ -55,7 +55,7 @@ class ComposeDeploy(StackDeploy):
             Flag("profile", types.STRING, "Also deploy the services of this profile", Section.BASIC, repeatable=True),
             StackDeploy.flags["prune"],
             _ROLLBACK_ON_FAILURE,
-            StackDeploy.flags["resolve-image"],
+            replace(StackDeploy.flags["resolve-image"], section=Section.SENDING),
             _AUTH,
             Flag("reset-rotated", types.BOOL, "Undo rotations of secrets and configs made by hand", Section.SENDING),
             Flag("skip-checks", types.BOOL, "Do not check placement, images and bind mounts", Section.SENDING),

@@ -12,6 +12,7 @@ from tui.actions import changing
 from tui.actions.handlers import Prompts
 from tui.actions.line.context import LineContext, ParsedCommand, kinds_of, refusal, vanished_error, verbs
 from tui.actions.line.docker_lines import NOUNS, separate
+from tui.actions.line.own_lines import OWN_LINE, spelled_out, without_script_flags
 from tui.actions.spec import ActionSpec, ChangeLines
 from tui.details.objects import MaybeElsewhere, find, message_of
 
@@ -27,11 +28,16 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     verb, _, rest = line.partition(" ")
     verb, rest = verb.lower(), rest.strip()
     action, typed = changing.LINE, line
+    dry_run = next(one for one in line_ctx.keymap.actions if one.id == "change.plan")
     if verb == "plan":
         if not rest:
             return ":plan takes a docker command, such as :plan docker service scale web=5."
-        action, line = next(one for one in line_ctx.keymap.actions if one.id == "change.plan"), rest.removeprefix(":")
+        action, line = dry_run, rest.removeprefix(":")
         verb, _, rest = line.partition(" ")
+    line, is_dry = without_script_flags(spelled_out(line, line_ctx.keymap))
+    action = dry_run if is_dry else action
+    if _is_change(line) and _asks_for_help(line):
+        return ParsedCommand(dry_run, line_ctx.context((), (line, typed)), "Lists the options of this command.")
     change = ChangeLines((line,))
     # ``image rm x`` is docker's command, ``image web nginx`` is the short verb.
     builtin = None if _is_change(line) else _short_verb_action(verb, rest, line_ctx)
@@ -92,7 +98,13 @@ def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpe
 
 
 def _is_change(line: str) -> bool:
-    return _DOCKER.match(line) is not None and changing.is_change(line)
+    return OWN_LINE.match(line) is not None or (_DOCKER.match(line) is not None and changing.is_change(line))
+
+
+def _asks_for_help(line: str) -> bool:
+    from backends.change.usage import help_target
+
+    return help_target(line.split()) is not None
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
@@ -130,8 +142,9 @@ def error_span(text: str, line_ctx: LineContext) -> tuple[int, int]:
         start = text.find(line, start)
         span = error_span(line, line_ctx) if _is_change(line) else (0, len(line))
         return (span[0] + start, span[1] + start) if start >= 0 and span[0] >= 0 else (-1, -1)
-    if not _is_change(line):
+    whole = spelled_out(line, line_ctx.keymap)
+    if not _is_change(whole):
         return -1, -1
-    preview = changing.preview_line(line, line_ctx.snapshot)
-    offset = text.find(line)
+    preview = changing.preview_line(without_script_flags(whole)[0], line_ctx.snapshot)
+    offset = text.find(line) - (len(whole) - len(line))
     return (preview.start + offset, preview.end + offset) if preview.invalid and preview.start >= 0 else (-1, -1)

@@ -78,6 +78,7 @@ def expand_line(text: str, keymap: Keymap) -> str:
     ``rmi nginx`` becomes ``docker rmi nginx``.
     """
     line = text.strip().removeprefix(":").strip()
+    line = re.sub(r"^dnet-tui\s+(?=revisions\s)", "", line)  # hints offer it, and :revisions does the same
     word, blank, rest = line.partition(" ")
     if word in keymap.aliases:
         return f"{keymap.aliases[word]}{blank}{rest}"

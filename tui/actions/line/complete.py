@@ -14,6 +14,7 @@ from tui.actions.line import docker_lines
 from tui.actions.line.command import applicable_action, takes_name
 from tui.actions.line.context import NAMED, LineContext, Suggestion, kinds_of, verbs
 from tui.actions.line.filter import fields
+from tui.actions.line.own_lines import DEPLOY_ACTION
 from tui.actions.network.forwarding import exposed
 from tui.actions.shell import LOOKUP_ORDER
 from tui.actions.spec import ActionSpec
@@ -48,7 +49,9 @@ def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion,
 
 
 #: Start of a line that may be a docker change: only for those is ``backends.change`` imported.
-_DOCKER = re.compile(rf"\s*:?\s*(?:plan\s|[$#]\s|sudo\b|docker\b|(?:{'|'.join(docker_lines.NOUNS)})\s)", re.I)
+_DOCKER = re.compile(
+    rf"\s*:?\s*(?:[$#]\s|sudo\b|docker\b|(?:plan|deploy|dnet-tui|{'|'.join(docker_lines.NOUNS)})\s)", re.I
+)
 
 
 def complete_change_line(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords | None:
@@ -94,7 +97,9 @@ def _first(prefix: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestio
     for alias, line in line_ctx.keymap.aliases.items():
         if alias.startswith(prefix):
             yield Suggestion(f":{alias}", f"your alias for :{line}", alias)
-    for word, action in (*sorted(starts, key=lambda item: item[0]), *sorted(aliased, key=lambda item: item[0])):
+    # Enter runs the first match, and :de stands for :describe.
+    starts.sort(key=lambda item: (item[1].id == DEPLOY_ACTION, item[0]))
+    for word, action in (*starts, *sorted(aliased, key=lambda item: item[0])):
         yield _verb(word, action, line_ctx)
     if "docker".startswith(prefix) and prefix:
         yield Suggestion(":docker …", "a docker command", "docker ")

@@ -7,10 +7,11 @@ from dataclasses import dataclass, replace
 
 from backends.change import candidates, completion
 from backends.change.cli.flags import Source
-from backends.change.request import SHORT
+from backends.change.request import OWN_PROGRAM, SHORT
 from backends.change.verbs import NOUNS, verb_named
 from backends.model import Kind
 from tui.actions.line.context import LineContext, Suggestion
+from tui.actions.line.own_lines import OWN_LINE, spelled_out
 
 #: Text before the docker command: whitespace, a colon and an optional ``plan``.
 _LINE_PREFIX = re.compile(r"\s*:?\s*(plan\s+:?)?", re.IGNORECASE)
@@ -57,9 +58,11 @@ def change_words(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords |
     Returns ``None`` unless the line is a docker command that changes something.
     """
     start, planned = docker_start(text)
-    line, at = text[start:], cursor - start
-    if at < 0:
+    if cursor < start:
         return None
+    line = spelled_out(text[start:], line_ctx.keymap) if " " in text[start:cursor] else text[start:]
+    start = len(text) - len(line)  # negative if words were put in front
+    at = cursor - start
     prefix = _DOCKER_PREFIX.match(line)
     assert prefix is not None
     args = line[prefix.end() : at].split(None, 2)
@@ -68,7 +71,7 @@ def change_words(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords |
     marked = planned or bool(prefix[0].strip())
     if prefix[0].strip() and len(args) > 1 and args[0] in SHORT:
         args = [*SHORT[args[0]], " ".join(args[1:])]
-    if (len(args) > 1 and args[0] not in NOUNS) or (not marked and len(args) < 2):
+    if (len(args) > 1 and args[0] not in (*NOUNS, OWN_PROGRAM)) or (not marked and len(args) < 2):
         return None
     has_verb = len(args) > 2 and verb_named(*args[:2]) is not None
     if len(args) > 2 and not has_verb:
@@ -88,11 +91,16 @@ def _complete(text: str, start: int, line: str, at: int, has_verb: bool, line_ct
     result = completion.complete(line, at, context)
     typed = line[result.start : result.end]
     offered = result.candidates
+    is_own = OWN_LINE.match(line) is not None
+    if is_own and has_verb and typed.startswith("-") and not result.flag and "--plan".startswith(typed):
+        offered += (candidates.Candidate("--plan", "Show the plan, and send nothing"),)
+    if is_own and not typed and result.source is Source.STACK and "deploy" in line.split()[:3]:
+        offered = ()  # tab must not choose a stack that the user did not name
     if not has_verb:
         # Nouns and verbs match by prefix only; names match more loosely.
         offered = tuple(one for one in offered if one.text.startswith(typed))
     head, tail = text[: start + result.start], text[start + result.end :]
-    title = _title(result, offered, has_verb)
+    title = f"{OWN_PROGRAM} …" if is_own and not has_verb else _title(result, offered, has_verb)
     words = []
     for one in offered:
         blank = "" if one.more or tail.startswith(" ") else " "

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from backends.model import Kind
+from tui.actions.line.own_lines import OWN_LINE
 from tui.text.spelling import nearest
 
 
@@ -146,12 +147,13 @@ def separate(text: str) -> tuple[str, ...] | str:
 
 
 def is_docker_text(text: str) -> bool:
-    """Returns whether pasted text starts with a docker command, optionally after a shell prompt."""
-    if "docker" not in text:
+    """Returns whether pasted text starts with a docker or dnet-tui command, optionally after a shell prompt."""
+    if "docker" not in text and "dnet-tui" not in text:
         return False
     from backends.change.cli.words import first_command
 
-    return docker_arguments([word.text for word in first_command(text)]) is not None
+    words = [word.text for word in first_command(text)]
+    return docker_arguments(words) is not None or OWN_LINE.match(" ".join(words)) is not None
 
 
 def is_docker_line(words: Sequence[str]) -> bool:

@@ -1,28 +1,42 @@
-"""Dialog for an error in a Compose file. It shows the offending line, then the error and a suggested fix."""
+"""Dialog for errors in Compose files. It shows each offending line, then the error and a suggested fix."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from backends import folders
 from backends.change.cli.flag_error import FilePosition, FlagError
+from backends.change.deploy.requests import ComposeDeploy
+from backends.change.line import parse_line
+from backends.change.request import Request
 from backends.redaction import redacted_text
+from tui.details.plan import section
+from tui.details.sheet import hanging_rows
 from tui.render import RenderContext
 from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Button, Dialog
 from tui.terminal.editor import EditorError, edit_file
-from tui.text.fit import cut_line, wrap
+from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
-#: Lines of context before and after the error.
-_CONTEXT_LINES = 5
+#: Lines of context before and after a single error. Several errors get none, so that more of them fit.
+_CONTEXT_LINES = 4
+_OFFER = re.compile(r"\brun (dnet-tui deploy .*) \(:deploy in the UI\)")
+
+
+def offered_deploy(errors: Sequence[FlagError]) -> ComposeDeploy | None:
+    """Returns the ``dnet-tui deploy`` command that an error of ``docker stack deploy`` suggests, if any."""
+    offers = (parse_line(match[1]) for error in errors if (match := _OFFER.search(error.suggestion)))
+    return next((offer for offer in offers if isinstance(offer, ComposeDeploy)), None)
 
 
 class FileErrorDialog(Dialog):
-    """Dialog that shows an error in a Compose file, found before any change was sent to the engine.
+    """Dialog that shows errors in Compose files, found before any change was sent to the engine.
 
-    The dialog calls ``retry`` to reload the file and try again.
+    It calls ``retry`` to plan again: with ``None`` for the same command, or with the command that an error suggests.
     """
 
     status = "nothing has been sent"
@@ -30,59 +44,88 @@ class FileErrorDialog(Dialog):
     tone = "err"
     confirm_act, confirm_label = "again", "reload"
 
-    def __init__(self, ui: TerminalUi, error: FlagError, file: FilePosition, retry: Callable[[], None]) -> None:
-        self._ui, self._error, self._file, self._retry = ui, error, file, retry
+    def __init__(self, ui: TerminalUi, errors: Sequence[FlagError], retry: Callable[[Request | None], None]) -> None:
+        self._ui, self._errors, self._retry = ui, errors, retry
+        self._offer = offered_deploy(errors)
+        self._editable = {
+            str(number): error.file
+            for number, error in enumerate(errors, 1)
+            if error.file is not None and error.file.path != "-"
+        }
 
     def title(self) -> str:
-        return f"Error in {self._file}"
+        file = self._errors[0].file
+        if len(self._errors) > 1:
+            return f"{len(self._errors)} errors"
+        return f"Error in {file}" if file is not None else "Cannot deploy"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        at, rows = self._file.line, list[Line]()
-        for number, text in enumerate(self._file.text, 1):
-            if not at - _CONTEXT_LINES <= number <= at + _CONTEXT_LINES:
-                continue
-            is_error = number == at
-            shown = redacted_text(text).expandtabs(4)
-            row = line((f"{number:4}  ", "err" if is_error else "muted"), (shown, "strong" if is_error else ""))
-            rows.append(cut_line(row, cells))
-            if is_error:
-                rows += self._error_rows(cells)
-        return [BLANK, *rows, BLANK, (("File  ", "muted"), (self._file.path, ""))]
-
-    def _error_rows(self, cells: int) -> list[Line]:
-        """Renders the error message and the suggested fix, shown below the offending line of the Compose file."""
-        texts = [(row, "err") for row in wrap(self._error.message, cells - 8, limit=4)]
-        texts += [(row, "") for row in wrap(self._error.suggestion, cells - 8, limit=2) if row]
-        return [line((f"      {sym('fail')} " if n == 0 else "        ", "err"), text) for n, text in enumerate(texts)]
+        if len(self._errors) > 1:
+            return [
+                row
+                for number, error in enumerate(self._errors, 1)
+                for row in (*section(f"{number}  {error.file or ''}".strip(), "", cells), *_rows(error, 0, cells))
+            ]
+        (error,) = self._errors
+        path = hanging_rows(("File  ", "muted"), folders.abbreviate(error.file.path), cells) if error.file else []
+        return [BLANK, *_rows(error, _CONTEXT_LINES, cells), BLANK, *path]
 
     def buttons(self) -> Sequence[Button]:
-        may_edit = self._file.path != "-"
         return (
             Button("Close", "cancel"),
-            *((Button("Edit file", "edit"),) if may_edit else ()),
+            *((Button("Edit file", "edit"),) if self._editable else ()),
             Button("Reload", "again"),
+            *((Button("Use dnet-tui deploy", "deploy"),) if self._offer else ()),
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "close"), ("tab", "next"), ("e", "edit file"), ("↑↓", "scroll"))
+        edit = (f"e 1-{min(9, len(self._errors))}" if len(self._editable) > 1 else "e", "edit file")
+        return (
+            ("esc", "close"),
+            *((edit,) if self._editable else ()),
+            *((("d", "dnet-tui deploy"),) if self._offer else ()),
+            ("↑↓", "scroll"),
+        )
 
     def press(self, key: str, character: str | None) -> bool:
-        if key not in ("e", "r") or (key == "e" and self._file.path == "-"):
+        act = {"e": "edit", "r": "again", "d": "deploy"}.get(key, key)
+        if act not in self._editable and act not in (button.act for button in self.buttons()):
             return False
-        self.on_button("edit" if key == "e" else "again")
+        self.on_button(act)
         return True
 
     def on_button(self, act: str) -> None:
         self._ui.close_dialog(self)
-        if act == "again":
-            self._retry()
-        elif act == "edit":
-            self._ui.start_task(self._edit(), "editor")
+        if act in ("again", "deploy"):
+            self._retry(self._offer if act == "deploy" else None)
+        elif act != "cancel":
+            file = self._editable.get(act) or next(iter(self._editable.values()))
+            self._ui.start_task(self._edit(file), "editor")
 
-    async def _edit(self) -> None:
+    async def _edit(self, file: FilePosition) -> None:
         try:
-            await edit_file(self._ui, Path(self._file.path))
+            await edit_file(self._ui, Path(file.path), line=file.line)
         except EditorError as error:
             self._ui.show_message(str(error), bad=True)
         else:
-            self._retry()
+            self._retry(None)
+
+
+def _rows(error: FlagError, context: int, cells: int) -> list[Line]:
+    """Renders an error and its fix below the offending line, with ``context`` lines of the file on each side."""
+    at, texts = (error.file.line, error.file.text) if error.file is not None else (0, ())
+
+    def source(first: int, last: int) -> list[Line]:
+        rows = []
+        for number in range(max(1, first), min(last, len(texts)) + 1):
+            shown = redacted_text(texts[number - 1]).expandtabs(4)
+            gutter, style = ("err", "strong") if number == at else ("muted", "")
+            rows.append(cut_line(line((f"{number:4}  ", gutter), (shown, style)), cells))
+        return rows
+
+    return [
+        *source(at - context, at),
+        *hanging_rows((f"      {sym('fail')} ", "err"), error.message, cells, "err", limit=8),
+        *(hanging_rows((" " * 8, ""), error.suggestion, cells, limit=8) if error.suggestion else ()),
+        *source(at + 1, at + context),
+    ]

@@ -15,10 +15,11 @@ from typing import Protocol
 from backends.api import Interest, Json
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
+from backends.change.deploy.requests import ComposeDeploy
 from backends.change.names import find_node
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.plan_summary import AtomicSequence
-from backends.change.request import Request, RequestSequence
+from backends.change.request import Request, RequestSequence, render
 from backends.change.run.atomic import AtomicBatch, prepare_atomic
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.bound import Prepared
@@ -28,7 +29,9 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for, is_watched
+from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled
+from backends.change.usage import help_target
 from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, ReadOnly
 from backends.model import Key
@@ -36,9 +39,10 @@ from backends.state.wording import listing
 from tui.actions.changing import format_error, may_be_elsewhere, request_of
 from tui.details.objects import is_connected, unreached_nodes
 from tui.screens.change.active import ActiveChanges, SentChange
-from tui.screens.change.file_error import FileErrorDialog
+from tui.screens.change.file_error import FileErrorDialog, offered_deploy
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
 from tui.screens.change.prompts import ConfirmPrompt
+from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, WaitingUi, show_pending, status_row
 from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Dialog
@@ -129,6 +133,9 @@ class ChangeFlow:
 
         All ``lines`` share one confirmation, but a pasted script is confirmed one command at a time.
         """
+        if dry and (verb := help_target(lines[0].split())) is not None:
+            self._ui.open_dialog(UsageDialog(self._ui, verb, f"{typed.replace(' --help', '')} "))
+            return
         requests: list[Request] = []
         rest: Sequence[str] = ()
         for line in lines:
@@ -205,11 +212,7 @@ class ChangeFlow:
             self._refused(f"{error} {error.hint}".strip(), change, original=original)
             return None
         if not isinstance(batch, Batch):
-            if batch[0].file is not None and change.on.refused is None:
-                ui.hint("")
-                ui.prompts.offer(FileErrorDialog(ui, batch[0], batch[0].file, lambda: self._start(change)))
-            else:
-                self._refused(format_error(batch[0]), change, batch[0].flag)
+            self._show_errors(batch, change)
             return None
         ui.hint("")
         plan = batch.whole.plan
@@ -221,7 +224,7 @@ class ChangeFlow:
             self._conflict(conflict, change)
         elif plan.errors and not plan.fatal and change.merged is None:
             self._refused(format_error(plan.errors[0]), change, plan.errors[0].flag)
-        elif batch.whole.changes or change.on.done is not None:
+        elif batch.whole.changes or change.on.done is not None or _has_remarks(plan):
             return batch
         elif batch.whole.compiled.unchanged and is_watched(change.request):
             return batch  # nothing is sent, but its services may be failing
@@ -232,6 +235,20 @@ class ChangeFlow:
         else:
             self._refused(f"{plan.title}: to see the output, run dnet-tui do -- {plan.redacted_command}", change)
         return None
+
+    def _show_errors(self, errors: Sequence[FlagError], change: _Change) -> None:
+        """Shows why a command cannot be planned. Errors in files get a dialog, from which they can be fixed."""
+        is_deploy = isinstance(change.request, StackDeploy)
+        in_files = any(error.file is not None for error in errors) and (is_deploy or change.on.refused is None)
+        if not (in_files or (is_deploy and (len(errors) > 1 or offered_deploy(errors)))):
+            self._refused(format_error(errors[0]), change, errors[0].flag)
+            return
+
+        def retry(instead: Request | None) -> None:
+            self._start(change if instead is None else replace(change, request=instead, typed=render(instead)))
+
+        self._cancelled("", change)  # a form can be edited and sent again
+        self._ui.prompts.offer(FileErrorDialog(self._ui, errors, retry))
 
     async def _reached_more(self, request: Request, batch: Batch | tuple[FlagError, ...]) -> bool:
         """Connects to the remaining nodes if they may have an object that was not found. Returns whether any is new."""
@@ -284,6 +301,9 @@ class ChangeFlow:
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)
         )
+        if not whole.changes and _has_remarks(whole.plan) and not await ui.prompts.confirmed(question):
+            self._cancelled(f"nothing changes{_skipped_commands(change.then, '; ')}", change)
+            return False
         if whole.changes and needs_confirmation and not await ui.prompts.confirmed(question):
             self._record(batch, ChangeStatus.CANCELLED)
             self._cancelled(f"cancelled, nothing was sent{_skipped_commands(change.then, '; ')}", change)
@@ -313,7 +333,8 @@ class ChangeFlow:
         ui, plan, several = self._ui, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
         # Without a confirmation, the user has not seen the plan's warnings yet.
-        unseen = plan.all_warnings if plan.verdict is ConfirmationLevel.DO else ()
+        was_shown = bool(plan.services) if batch.whole.changes else _has_remarks(plan)
+        unseen = plan.all_warnings if plan.verdict is ConfirmationLevel.DO and not was_shown else ()
         seen = {*plan.all_warnings} - {*unseen}
         warned: list[str] = []
 
@@ -445,7 +466,9 @@ class ChangeFlow:
         outcome = end.outcome
         if outcome.state is not OutcomeState.DONE:
             self._ui.hint("")  # clear the hint that the change was sent
-        if outcome.state is OutcomeState.CONFLICT:
+        if outcome.state is not OutcomeState.DONE and change.on.refused and isinstance(change.request, StackDeploy):
+            change.on.refused(end.text, "", "")  # with the way back; there is nothing to merge after a conflict
+        elif outcome.state is OutcomeState.CONFLICT:
             self._conflict(outcome, change)
         elif outcome.state is OutcomeState.UNKNOWN and change.on.unknown is not None:
             change.on.unknown(outcome)
@@ -493,6 +516,11 @@ def _is_long(plan: Plan) -> bool:
         or isinstance(plan.request, RequestSequence)
         or len(plan.lines) + len(plan.all_warnings) > _MAX_INLINE_LINES
     )
+
+
+def _has_remarks(plan: Plan) -> bool:
+    """Returns whether the plan of ``dnet-tui deploy`` must be shown even if it changes nothing."""
+    return isinstance(plan.request, ComposeDeploy) and bool(plan.file_notes or plan.all_warnings)
 
 
 def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:

@@ -34,6 +34,8 @@ class PlanDialog(ConfirmDialog):
         self._title = title or plan.title
         if plan.fatal:
             self.tone, self.reason, self.status = "err", "NO QUORUM", "needs typed confirmation"
+        elif not prepared.changes:
+            self.tone, self.status, self.confirm_label = "accent", "nothing changes", "check services"
 
     def title(self) -> str:
         return self._title
@@ -42,7 +44,7 @@ class PlanDialog(ConfirmDialog):
         return plan_rows(self._plan, cells)
 
     def button_label(self) -> str:
-        return self._plan.title
+        return self._plan.title if self._prepared.changes else "Check the services"
 
     def keys(self) -> Sequence[tuple[str, str]]:
         copy_key = "^y" if self.typing else "c"

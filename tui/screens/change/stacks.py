@@ -1,34 +1,60 @@
-"""Repeats a stack's last ``docker stack deploy``, and exports a stack to a Compose file."""
+"""Repeats a stack's last deploy, and exports a stack to a Compose file."""
 
 from __future__ import annotations
 
+import contextlib
+import shlex
+from collections.abc import Sequence
 from pathlib import Path
 
-from backends import folders, quoting
+from backends import folders
+from backends.change.cli.flags import OptionSet
+from backends.change.deploy.requests import ComposeDeploy
+from backends.change.line import parse_words
+from backends.change.request import render
 from backends.change.stack.compile import swarm_id
 from backends.change.stack.export import compose_file
 from backends.change.stack.last_deploy import load_deploy
+from backends.change.stack.requests import StackDeploy
+from backends.change.stack.revisions import Revision, read_revisions
 from backends.change.steps import Recorder
 from backends.errors import BackendError
+from tui.forms.registry import form_location
 from tui.screens.change.protocol import ChangeUi
 
 
 async def redeploy(ui: ChangeUi, name: str) -> None:
-    """Repeats the last ``docker stack deploy`` of the stack ``name``, first showing what it will change.
+    """Repeats the last deploy of the stack ``name``, first showing what it will change.
 
-    If no earlier deploy is recorded, asks the user for a Compose file.
+    If it was not deployed from this machine, opens the deploy form.
     """
     changer = ui.change_flow.changer
     try:
         last = load_deploy(changer.environment.state, await swarm_id(Recorder(changer.engine)), name)
+        revisions = () if last.line else await read_revisions(changer.engine, name)
     except BackendError as error:
         ui.show_message(f"{error} {error.hint}".strip(), bad=True)
         return
     if last.line:
         ui.change(last.line, targets=(), typed=last.line)
     else:
-        ui.edit_command(f"docker stack deploy {quoting.quote(name)} --compose-file ")
-        ui.hint(f"no compose file is known for {name}; enter its path")
+        number, options = _recorded_options(revisions)
+        ui.go(form_location("stack-deploy", line=render(ComposeDeploy(name=name, options=options))))
+        ui.hint(f"filled in from revision {number}; check the paths" if number else f"no file is known for {name}")
+
+
+def _recorded_options(revisions: Sequence[Revision]) -> tuple[int, OptionSet]:
+    """Returns the number of the newest revision that a deploy has recorded, and its flags; 0 if there is none."""
+    for revision in reversed(revisions):
+        with contextlib.suppress(ValueError):
+            # The command comes from the swarm, so nothing in it is expanded.
+            words = shlex.split(revision.data.command)
+            if len(words) > 1 and isinstance(request := parse_words(words), StackDeploy):
+                values = {flag: texts for flag, texts in request.options.items if flag in ComposeDeploy.flags}
+                if request.is_docker:
+                    values["compose-file"] = tuple(request.list_values("compose-file"))
+                return revision.number, OptionSet.of(ComposeDeploy.flags, values)
+    return 0, OptionSet()
 
 
 async def write_compose(ui: ChangeUi, name: str, file: str) -> None:

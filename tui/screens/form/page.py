@@ -392,7 +392,10 @@ class FormPage(OwnKeysPage):
         if current is None:
             return False
         in_text = current.field is not None and current.field.spec.lines
-        if (in_text and current.search is None) or not self.fill_line(text):
+        if values := current.spec.pasted(text):
+            current.fill({**current.values, **values})
+            self._hint_undo("filled in from the pasted text")
+        elif (in_text and current.search is None) or not self.fill_line(text):
             if current.search is not None:
                 current.search = current.search.insert(text)
             else:
@@ -422,9 +425,8 @@ class FormPage(OwnKeysPage):
             current.fill_request(request)
             self._hint_undo("filled in from the command")
         elif (name := BY_SUBCOMMAND.get(pasted.words)) is None:
-            ui.show_message(
-                f"docker {' '.join(pasted.words)} has no form: press ':' and paste it on the command line.", bad=True
-            )
+            command = " ".join(("docker", *pasted.words) if request.is_docker else pasted.words)
+            ui.show_message(f"{command} has no form: press ':' and paste it on the command line.", bad=True)
         else:
             key_of = form(name).key_of
             key = key_of(request, ui.cluster.snapshot) if key_of is not None else None

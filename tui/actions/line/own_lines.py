@@ -1,0 +1,38 @@
+"""Reads dnet-tui's own commands at the ``:`` prompt, such as ``dnet-tui rollback shop`` and the short ``:deploy``."""
+
+from __future__ import annotations
+
+import re
+
+from tui.actions.keys.keymap import Keymap
+from tui.actions.line.context import verbs
+
+DEPLOY_ACTION = "stack.deploy"
+#: Start of one of dnet-tui's own commands.
+OWN_LINE = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?dnet-tui\s")
+_DEPLOY = re.compile(r"deploy(?!\S)", re.IGNORECASE)
+
+
+def spelled_out(line: str, keymap: Keymap) -> str:
+    """Turns ``deploy …`` into ``dnet-tui deploy …``, unless the user has an alias or a command of that name."""
+    if not _DEPLOY.match(line) or "deploy" in keymap.aliases:
+        return line
+    is_builtin = any(action.id == DEPLOY_ACTION for action in verbs(keymap).get("deploy", ()))
+    return _DEPLOY.sub("dnet-tui deploy", line, count=1) if is_builtin else line
+
+
+def without_script_flags(line: str) -> tuple[str, bool]:
+    """Blanks out ``--plan`` and ``--yes``, which keeps all offsets. Returns the line, and whether it had ``--plan``.
+
+    ``--yes`` has no effect, because the UI always shows the plan.
+    """
+    if not OWN_LINE.match(line):
+        return line, False
+    from backends.change.cli.words import line_words
+
+    words, is_dry = line_words(line), False
+    for word in words if isinstance(words, tuple) else ():
+        if word.text in ("--plan", "--yes", "-y"):
+            is_dry |= word.text == "--plan"
+            line = line[: word.start] + " " * (word.end - word.start) + line[word.end :]
+    return line.rstrip(), is_dry
