@@ -86,6 +86,8 @@ SHOTS: tuple[Shot, ...] = (
     Shot("names-160x48", "services", ("slash", *"shop_web", "enter", "e")),
     Shot("doctor-160x48", "services", ("colon", *"doctor", "enter")),
     Shot("stacks-160x48", "stacks", ("j", "j")),
+    Shot("revisions-160x48", "stacks", ("j", "j", "ctrl+l")),
+    Shot("revisions-80x24", "stacks", ("j", "j", "ctrl+l"), SMALL),
     Shot("topology-160x48", "topology", ("j", "j")),
     Shot("topology-80x24", "topology", size=SMALL),
     Shot("events-160x48", "events"),

@@ -15,6 +15,7 @@ from tui.text.span import Line
 if TYPE_CHECKING:
     from backends.access.questions import Question
     from backends.access.status import NodeAccessStatus
+    from backends.change.stack.drift import StackDrift
     from backends.traffic.flow import Traffic
 
 
@@ -56,6 +57,8 @@ class RenderContext:
     """Returns the latest traffic sample by service, or by task if passed true; ``None`` if there is none yet."""
     last_logs: Mapping[str, LastLogLines] = field(default_factory=dict)
     """The last log lines fetched so far for failed tasks, by task ID."""
+    drift: Mapping[str, StackDrift] = field(default_factory=dict)
+    """The revisions and drift of the stacks that have been read so far, by name."""
     commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
     """Maps an object's key to the Docker command that recreates it, without secrets, and a note on omitted settings."""
 

@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import StrEnum
 
 from backends.model.base import STACK_LABEL, STOPPED_CONSTRAINT, STOPPED_LABEL, Key, Kind, Value
 
 #: Label of a temporary copy of a service, and of its container. Its value is the name of the original.
 ONE_OFF_LABEL = "dnet-tui.copy-of"
+#: The label in which the CLI stores the image name from the file.
+IMAGE_LABEL = "com.docker.stack.image"
+
+
+def is_pinned(image: str, labels: Mapping[str, str]) -> bool:
+    """Returns whether a service's image was given by digest, so that it has no tag to follow or must not follow it."""
+    name, at, _ = image.partition("@")
+    return "@" in labels.get(IMAGE_LABEL, "") or (bool(at) and ":" not in name.rpartition("/")[2])
 
 
 class Mode(StrEnum):
@@ -191,6 +200,10 @@ class Service(Value, frozen=True, kw_only=True):
     def is_one_off(self) -> bool:
         """True for a temporary copy of another service. Its state never needs attention."""
         return ONE_OFF_LABEL in self.labels
+
+    @property
+    def is_pinned(self) -> bool:
+        return is_pinned(self.image, self.labels)
 
     @property
     def is_stopped(self) -> bool:

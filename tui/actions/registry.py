@@ -32,6 +32,7 @@ from tui.actions.ssh import SSH_ACTIONS
 from tui.actions.stacks import STACKS
 from tui.actions.storage import STORAGE
 from tui.actions.swarm import SWARM
+from tui.actions.whole_stack import WHOLE_STACK
 
 #: All actions except the sort actions, which are generated from the tables.
 ACTIONS: tuple[ActionSpec, ...] = (
@@ -53,6 +54,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *NETWORKS,
     *STORAGE,
     *STACKS,
+    *WHOLE_STACK,
     *PROJECTS,
     *FORM_ACTIONS,
     *ROLLOUTS,

@@ -98,6 +98,8 @@ INNER: tuple[ViewSpec, ...] = (
     _view("top", "busiest containers of the whole swarm", "", Kind.CONTAINER, Kind.TASK),
     _view("forwards", "container ports forwarded to this machine"),
     _view("sessions", "shells in the docks of all clusters"),
+    _view("revisions", "revisions of a stack, and their differences"),
+    _view("updates", "images of a stack, and their newer digests"),
     _view("disk", "docker's disk usage on every node", "", Kind.NODE),
 )
 

@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from tui.app.alarms import AlarmWatcher
     from tui.app.app import DnetApp
     from tui.app.dock import Dock
+    from tui.app.drift import DriftReader
     from tui.app.reaching import NodeReach
     from tui.emulation.shell import Shell
     from tui.logs.last_lines import LastLinesReader
@@ -108,6 +109,7 @@ class Workspace:
         self._forwards: Forwards | None = None
         self._copies: Copies | None = None
         self._last_logs: LastLinesReader | None = None
+        self._drift: DriftReader | None = None
         self.located: frozenset[str] = frozenset()
         """IDs of the services whose tasks a shell is waiting for."""
         self.searched: frozenset[Kind] = frozenset()
@@ -302,6 +304,7 @@ class Workspace:
             pending_confirmations=tuple(one.question.title() for one in self.prompts.deferred),
             traffic=self.traffic,
             last_logs=self._last_logs.by_task if self._last_logs else {},
+            drift=self._drift.by_stack if self._drift else {},
         )
 
     @property
@@ -326,6 +329,7 @@ class Workspace:
         self.prompt_pane.redraw()
         if self._watch_timer is None:
             self._read_last_logs()
+            self.read_drift()
         paint_now(self.screen)
         if self._on_shown is not None and not states.is_loading(frame.ctx.snapshot, self.page.interest.kinds):
             self.app.call_after_refresh(self._on_shown)
@@ -336,6 +340,8 @@ class Workspace:
         if not self._can_draw:
             return False
         self.ctx = replace(self.ctx, now=now)
+        if self._drift:
+            self.read_drift()  # repeats a read that failed
         moved = self.screen.chrome.tick()
         self.dialog.redraw()
         if self.pages.shows_state:
@@ -363,6 +369,19 @@ class Workspace:
         self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)
         if self.on_screen:
             self._read_last_logs()
+            self.read_drift()
+
+    def read_drift(self) -> None:
+        """Starts reading the revisions and drift of the stacks on screen, if they are out of date."""
+        location, snapshot = self.nav.location, self.cluster.snapshot
+        if location.view in ("stacks", "revisions", "describe") and self.on_screen and not self.is_closed:
+            shown = [key.id for key in location.scope[-1:] if key.kind is Kind.STACK]
+            if self._drift is None and snapshot.own_configs:
+                from tui.app.drift import DriftReader
+
+                self._drift = DriftReader(self)
+            if self._drift is not None:
+                self._drift.request(snapshot.stacks if location.view == "stacks" else shown)
 
     def _read_last_logs(self) -> None:
         """Starts fetching the last log lines of the selected task if it has failed, or of a service's newest such."""
@@ -379,9 +398,13 @@ class Workspace:
             self._last_logs.request(task)
 
     def _on_last_logs(self, task: Task) -> None:
+        self.redraw_page(Changes(keys=frozenset({task.key})))
+
+    def redraw_page(self, changes: Changes) -> None:
+        """Shows data that has arrived outside the snapshot."""
         self.ctx = self.render_context()
         if self.pages.page.ready and self.on_screen:
-            self.pages.page.frame(Frame(self.ctx, Changes(keys=frozenset({task.key}))))
+            self.pages.page.frame(Frame(self.ctx, changes))
 
     # Layout and navigation
 

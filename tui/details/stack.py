@@ -6,20 +6,19 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 
 from backends.model import Service, Snapshot, Stack
+from backends.model.service import IMAGE_LABEL
 from backends.quoting import command_line
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
 from backends.state.wording import count_of, image_change, listing, short_image
 from tui.details.network.network import used_line
+from tui.details.revisions import add_drift, current_revision, drift_line, revision_line
 from tui.details.sheet import NONE, Sheet, one_row, spaced, tally
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago
 from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, state
-
-#: Label in which ``docker stack deploy`` records the image from the Compose file.
-_IMAGE_LABEL = "com.docker.stack.image"
 
 
 def stack_services(stack: Stack, snapshot: Snapshot) -> tuple[Service, ...]:
@@ -33,11 +32,18 @@ def stack_state_counts(stack: Stack, ctx: RenderContext) -> Mapping[str, int]:
     return Counter(health[s.id].state for s in stack_services(stack, ctx.snapshot) if s.id in health)
 
 
+def is_stopped(counts: Mapping[str, int]) -> bool:
+    """Returns whether a stack with these state counts is stopped. Its completed jobs do not count."""
+    return counts.keys() - {"complete"} == {"stopped"}
+
+
 def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
     """Formats a stack's state: ``● healthy``, or counts of the services that are not: ``✗ 1 failing  ◐ 1 updating``."""
     counts = stack_state_counts(stack, ctx)
     if not counts:
         return state("none", "no services")
+    if is_stopped(counts):
+        return health_state("stopped")
     quiet = {"healthy", "complete", "running"}
     if set(counts) <= quiet:
         word = min(counts, key=lambda w: (w != "healthy", w))
@@ -62,6 +68,10 @@ def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = F
     tasks = "task running" if max(running, desired) == 1 else "tasks running"
     sheet.fact("services", f"{len(services)}, {count_of(running, desired, tasks)}")
     sheet.fact("created", ago(stack.created, ctx.now))
+    current = current_revision(stack, ctx)
+    sheet.fact("revision", revision_line(current, ctx))
+    if current.drift is not None and not (current.drift.by_hand or current.drift.rolled_back or current.drift.problem):
+        sheet.fact("drift", drift_line(current.drift))
     health = services_health(snapshot, ctx.now)
     if services:
         rows = [_service_row(s, health.get(s.id), stack.name) for s in services]
@@ -73,8 +83,10 @@ def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = F
             sheet.text(h.reason)
             if h.error and h.error not in h.reason:
                 sheet.verbatim(h.error, "err" if h.severity == "err" else "")
+    add_drift(sheet, current)
     _resources(sheet, stack)
-    _drift(sheet, services, stack.name)
+    if not current.number:
+        _changed_images(sheet, services, stack.name)
     return sheet.detail(stack.name, _compact(stack, ctx, cells), command_line("docker stack services", stack.name))
 
 
@@ -119,11 +131,12 @@ def _resources(sheet: Sheet, stack: Stack) -> None:
         sheet.grid(("Resources", "name", "used by", "note"), rows, cuts=" m")
 
 
-def _drift(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
+def _changed_images(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
+    """Adds the only drift that can be seen without a revision."""
     rows = [
         line(_short(service.name, stack), ("   image ", "muted"), image_change(deployed, service.image))
         for service in services
-        if (deployed := service.labels.get(_IMAGE_LABEL)) and deployed != short_image(service.image)
+        if (deployed := service.labels.get(IMAGE_LABEL)) and deployed != short_image(service.image)
     ]
     sheet.section("Changed since deployment", *rows, right="deployed vs. current image", hang=2)
 
@@ -137,9 +150,12 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     ]
     bad = [health[s.id] for s in services if s.id in health and health[s.id].severity in ("err", "warn")]
     networks = [ctx.snapshot.networks[i].name for i in stack.networks if i in ctx.snapshot.networks]
+    current = current_revision(stack, ctx)
     rows = [
         one_row("state", stack_state_line(stack, ctx), cells=cells),
         *(one_row("", h.reason, cells=cells) for h in bad[:1]),
+        *([one_row("revision", revision, cells=cells)] if (revision := revision_line(current, ctx)) else []),
+        *([one_row("drift", drift_line(current.drift), cells=cells)] if current.drift else []),
         one_row("tasks", count_of(running, desired, "running"), cells=cells),
         one_row("services", spaced(*names), cells=cells),
         one_row("networks", listing(networks, max_items=6) or NONE, cells=cells),

@@ -33,6 +33,7 @@ from tui.tables.tasks import TASKS
 
 if TYPE_CHECKING:
     from backends.access.status import NodeAccessStatus
+    from backends.change.stack.drift import StackDrift
 
 #: Up to this many running tasks, all are read to assess service health; above it, only those of degraded services.
 _FEW_TASKS = 500
@@ -133,6 +134,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         cluster.watch(Interest(kinds=need.kinds, services=short))
         result = await settle(cluster, replace(need, services=short), args.timeout)
     ctx = RenderContext(result.snapshot, time.time(), access_status=_access_statuses(cluster, result.snapshot))
+    if args.command == "stacks" and ctx.snapshot.own_configs and (args.json or args.filter):
+        ctx = replace(ctx, drift=await _read_drift(cluster, ctx.snapshot))
     every = args.all or _STATES.search(args.filter) is not None
     rows = [
         row
@@ -145,6 +148,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     write(records, command.table.cli_columns, args, connection.style, ctx.now)
     plain.print_skipped(result.skipped, args.json, cluster)
     return 3 if result.skipped else 0
+
+
+async def _read_drift(cluster: Cluster, snapshot: Snapshot) -> dict[str, StackDrift]:
+    from backends.change.stack.drift import read_drift
+
+    names = [name for name, stack in snapshot.stacks.items() if stack.own_configs]
+    return {name: await read_drift(cluster.engine, snapshot, name) for name in names}
 
 
 def _with_route(record: Record, status: NodeAccessStatus | None) -> Record:

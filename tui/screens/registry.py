@@ -44,6 +44,8 @@ PAGES: dict[str, str] = {
     "disk": "tui.screens.pages.disk:DiskPage",
     "doctor": "tui.screens.pages.network.doctor:DoctorPage",
     "journal": "tui.screens.pages.journal:JournalPage",
+    "revisions": "tui.screens.pages.revisions:RevisionsPage",
+    "updates": "tui.screens.pages.updates:UpdatesPage",
     "drivers": "tui.screens.pages.network.drivers:DriversPage",
     "rollout": "tui.screens.pages.rollout:RolloutPage",
 }

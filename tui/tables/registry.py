@@ -18,6 +18,7 @@ _MODULES = {
     **{view: view for view in ("nodes", "services", "tasks", "containers", "stacks", "events", "rollouts", "rollout")},
     **{view: view for view in ("journal", "alarms", "files", "tree", "grid", "top", "disk", "sessions")},
     **dict.fromkeys(("volumes", "images", "configs", "secrets"), "storage"),
+    **{view: f"stack.{view}" for view in ("revisions", "updates")},
     **{
         view: f"network.{view}"
         for view in ("networks", "endpoints", "ports", "forwards", "names", "doctor", "traffic", "capture")

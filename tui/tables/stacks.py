@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from backends.model import STACK_LABEL, Changes, Key, Kind, Snapshot, Stack
 from backends.state.severity import rank, severity
-from tui.details.stack import stack_detail, stack_services, stack_state_counts, stack_state_line, stack_tasks
+from tui.details.revisions import current_revision, revision_cell
+from tui.details.stack import (
+    is_stopped,
+    stack_detail,
+    stack_services,
+    stack_state_counts,
+    stack_state_line,
+    stack_tasks,
+)
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.tables.cells import age_column, count_column, name_column, text_column
@@ -42,7 +50,13 @@ def _tasks(stack: Stack, ctx: RenderContext) -> Line:
 
 
 def _worst(stack: Stack, ctx: RenderContext) -> tuple[int, str]:
-    return min(((rank(word), word) for word in stack_state_counts(stack, ctx)), default=(9, ""))
+    counts = stack_state_counts(stack, ctx)
+    return min(((rank(word), word) for word in (("stopped",) if is_stopped(counts) else counts)), default=(9, ""))
+
+
+def _revision_order(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
+    current = current_revision(stack, ctx)
+    return -len(current.remarks), -current.number
 
 
 def _deployed_by(stack: Stack, ctx: RenderContext) -> str:
@@ -53,6 +67,8 @@ def _deployed_by(stack: Stack, ctx: RenderContext) -> str:
 def _record(stack: Stack, ctx: RenderContext) -> Record:
     snapshot = ctx.snapshot
     running, desired = stack_tasks(stack, ctx)
+    current = current_revision(stack, ctx)
+    drift = current.drift
     return {
         "name": stack.name,
         "state": _worst(stack, ctx)[1],
@@ -64,6 +80,9 @@ def _record(stack: Stack, ctx: RenderContext) -> Record:
         "secrets": [snapshot.secrets[id].name for id in stack.secrets if id in snapshot.secrets],
         "deployed_by": _deployed_by(stack, ctx),
         "created": stamp(stack.created),
+        "revision": current.number or None,
+        "revision_status": current.status,
+        "drifted": None if drift is None or drift.problem else [change.name for change in drift.by_hand],
     }
 
 
@@ -78,6 +97,15 @@ STACKS: TableSpec[Stack] = TableSpec(
     columns=(
         name_column("name", "NAME", 20, lambda r, ctx: r.name),
         Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S"),
+        Column(
+            "revision",
+            "REVISION",
+            20,
+            lambda r, ctx: revision_cell(current_revision(r, ctx)),
+            _revision_order,
+            keep=True,
+            narrow=13,
+        ),
         count_column(
             "services", "SERVICES", 8, lambda r, ctx: len(stack_services(r, ctx.snapshot)), drop_order=3, sort_key="C"
         ),
@@ -92,6 +120,7 @@ STACKS: TableSpec[Stack] = TableSpec(
     filters={
         "name": lambda r, ctx: r.name,
         "state": lambda r, ctx: " ".join(stack_state_counts(r, ctx)),
+        "revision": lambda r, ctx: " ".join(current_revision(r, ctx).remarks),
         "service": lambda r, ctx: " ".join(s.name for s in stack_services(r, ctx.snapshot)),
         "network": lambda r, ctx: " ".join(
             ctx.snapshot.networks[i].name for i in r.networks if i in ctx.snapshot.networks
@@ -102,5 +131,5 @@ STACKS: TableSpec[Stack] = TableSpec(
     cli_columns="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,
     empty=("No stacks in this swarm yet.", "Press n to deploy one, like docker stack deploy."),
-    needs=frozenset({Kind.SERVICE, Kind.NETWORK}),
+    needs=frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONFIG}),
 )

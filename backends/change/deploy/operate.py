@@ -13,11 +13,11 @@ from backends.change.service.compile import auth_headers, platforms_of
 from backends.change.spec import Spec, as_object, ensure_dict, nested, replicas
 from backends.change.stack.history import plan_revision, without_revision
 from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
-from backends.change.stack.reconcile import IMAGE_LABEL
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job, started, stopped
 from backends.change.steps import Recorder, image_segments
 from backends.errors import BackendError
+from backends.model.service import is_pinned
 from backends.state.wording import listing
 
 #: Registry timeout in seconds, and the number of concurrent requests.
@@ -72,8 +72,7 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
         if name not in state.services:
             raise refuse(f"{request.name} has no service {typed}", "SERVICE", did_you_mean(name, state.services))
     tags = {name: _image(state.services[name]["Spec"]).partition("@")[0] for name in sorted(names or state.services)}
-    # An image that the file pins by digest has no tag to follow, or must not follow it.
-    pinned = [name for name, tag in tags.items() if _is_pinned(state.services[name]["Spec"], tag)]
+    pinned = [name for name in tags if _is_pinned(state.services[name]["Spec"])]
     recorder.warnings += [f"Pinned to a digest, and not updated: {listing(pinned)}."] if pinned else []
     tags = {name: tag for name, tag in tags.items() if name not in pinned}
     gate = asyncio.Semaphore(_CONCURRENCY)
@@ -109,6 +108,5 @@ def _image(spec: Spec) -> str:
     return str(nested(spec, "TaskTemplate", "ContainerSpec", "Image") or "")
 
 
-def _is_pinned(spec: Spec, tag: str) -> bool:
-    has_tag = ":" in tag.rpartition("/")[2]
-    return "@" in str(nested(spec, "Labels", IMAGE_LABEL)) or ("@" in _image(spec) and not has_tag)
+def _is_pinned(spec: Spec) -> bool:
+    return is_pinned(_image(spec), as_object(spec.get("Labels")))

@@ -22,10 +22,10 @@ import yaml
 from backends.change.cli.image_reference import with_tag
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
 from backends.change.spec import Spec, as_object, nested
-from backends.change.stack.reconcile import IMAGE_LABEL
 from backends.change.steps import Recorder, segment
 from backends.errors import NotFound
 from backends.model import STACK_LABEL
+from backends.model.service import IMAGE_LABEL
 from backends.quoting import command_line
 
 #: Container spec fields that map directly to a compose key.

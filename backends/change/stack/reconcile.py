@@ -14,9 +14,8 @@ from backends.change.service.changes import keyed
 from backends.change.service.defaults import normalized
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.spec import Spec, as_object, ensure_dict, nested
+from backends.model.service import IMAGE_LABEL
 
-#: The label in which the CLI stores the image name from the file.
-IMAGE_LABEL = "com.docker.stack.image"
 #: Lists whose order is irrelevant. The CLI sorts most of them, differently in each version.
 _UNORDERED = frozenset(
     {

@@ -10,6 +10,7 @@ from backends.fake.bus import REPLAY
 from backends.fake.engine_json import Obj
 from backends.fake.scenario import Scene
 from backends.fake.scenes.demo_base import add_infrastructure
+from backends.fake.scenes.demo_revisions import add_revisions
 from backends.fake.scenes.demo_services import PERMISSION_DENIED, add_services, pinned
 from backends.fake.scenes.demo_tasks import populate
 from backends.fake.world import FakeHost, NetworkFault, World
@@ -36,6 +37,7 @@ def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = ()) -> S
     add_infrastructure(world)
     add_services(world)
     populate(world)
+    add_revisions(world)
     world.failing = [("shop/worker:1.10", 126, PERMISSION_DENIED)]
     _history(world)
     result = Scene(world, "manager-1")

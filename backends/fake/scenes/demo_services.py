@@ -23,6 +23,7 @@ _DIGESTS = {
     "hshar/webapp:latest": "4f1c9e07d2ab",
     "shop/worker:1.10": "0c7d51e9a2f4",
     "shop/api:2.8.1": "91be0d5a7c32f10e44",
+    "redis:7.4-alpine": "5e0b7c41d9a3",
     "hshar/webapp:1.4": "b77d20c5e1f3",
 }
 

@@ -98,5 +98,7 @@ class DescribePage(InspectPage):
                 kinds, services = kinds | {Kind.CONTAINER}, services | {task.service_id}
             elif key.kind in _LISTED:
                 kinds |= {key.kind}
+            elif key.kind is Kind.STACK:
+                kinds |= {Kind.CONFIG}  # its revisions
         tracked = {history_key(self._ctx.snapshot, key) for key in self.targets if self._ctx} - {""}
         return replace(base, kinds=kinds, services=services, load=True, visible=base.visible | tracked)

@@ -38,7 +38,7 @@ from tui.widgets.table import ResourceTable
 FOLLOW_DELAY = 0.03
 #: Lists without an events strip: the events list itself, and lists that events do not concern.
 _WITHOUT_EVENTS = frozenset(
-    {"capture", "doctor", "events", "drivers", "files", "forwards", "journal", "names", "sessions"}
+    {"capture", "doctor", "events", "drivers", "files", "forwards", "journal", "names", "revisions", "sessions"}
 )
 
 

@@ -1,0 +1,61 @@
+"""Reads how a stack differs from its newest revision, and tells changes by hand from rollbacks."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from backends.change.plan_summary import ServiceChange
+from backends.change.spec import nested
+from backends.change.stack.revisions import (
+    Revision,
+    RevisionStatus,
+    StackState,
+    differences,
+    list_objects,
+    read_revisions,
+)
+from backends.change.steps import Lookup
+from backends.errors import BackendError
+from backends.model import STACK_LABEL, Snapshot
+
+
+@dataclass(frozen=True, slots=True)
+class StackDrift:
+    """A stack with its revisions, and what has changed since the newest one."""
+
+    state: StackState
+    by_hand: tuple[ServiceChange, ...] = ()
+    rolled_back: tuple[ServiceChange, ...] = ()
+    """The services that went back to their earlier spec, because the revision's update failed."""
+    problem: str = ""
+    """Why the drift is unknown."""
+
+
+def drift_of(state: StackState) -> StackDrift:
+    if state.newest is not None and state.newest.problem:
+        return StackDrift(state, problem=f"Revision {state.newest.number} cannot be read: {state.newest.problem}.")
+    changes = state.drift or ()
+    rolled_back = tuple(change for change in changes if _was_rolled_back(state, change.name))
+    return StackDrift(state, tuple(change for change in changes if change not in rolled_back), rolled_back)
+
+
+def _was_rolled_back(state: StackState, name: str) -> bool:
+    service, before = state.services.get(name), state.revisions[-2].data.services if state.revisions[1:] else {}
+    if service is None or name not in before or differences({name: before[name]}, {name: state.specs[name]}):
+        return False
+    # Only Swarm's own rollback leaves no previous spec. Any later update, such as a stop, erases this evidence.
+    by_swarm = str(nested(service, "UpdateStatus", "State")).startswith("rollback") and not service.get("PreviousSpec")
+    return by_swarm or state.revisions[-1].status == RevisionStatus.FAILED
+
+
+async def read_drift(
+    engine: Lookup, snapshot: Snapshot, stack: str, revisions: tuple[Revision, ...] | None = None
+) -> StackDrift:
+    """Reads a stack's services and, unless they are given, its revisions. A failure is returned as ``problem``."""
+    networks = [{"Id": network.id, "Name": network.name} for network in snapshot.networks.values()]
+    try:
+        revisions = await read_revisions(engine, stack) if revisions is None else revisions
+        services = await list_objects(engine, "services", f"{STACK_LABEL}={stack}")
+    except BackendError as error:
+        return StackDrift(StackState(stack, (), {}, ()), problem=str(error))
+    return drift_of(StackState(stack, revisions, {item["Spec"]["Name"]: item for item in services}, networks))

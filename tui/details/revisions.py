@@ -1,0 +1,161 @@
+"""Describes a stack's current revision, its drift, and the difference between two sets of service specs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from backends.model import LOCK_LABEL, REVISION_LABEL, Stack
+from backends.model.own_configs import LOCK_EXPIRY, STATUS_LABEL
+from backends.state.wording import image_change, listing
+from tui.details.sheet import Sheet, spaced
+from tui.render import RenderContext
+from tui.text.ago import ago
+from tui.text.span import Line, line, muted
+from tui.text.symbols import state
+
+if TYPE_CHECKING:
+    from backends.change.plan_summary import ChangedValue, ServiceChange
+    from backends.change.stack.drift import StackDrift
+
+#: The state whose symbol and colour each status or remark has.
+_LOOKS = {
+    **{"deployed": "healthy", "failed": "failed", "found": "none", "unconfirmed": "unknown"},
+    **{"changing": "updating", "drifted": "stale", "reverted": "stale"},
+}
+#: Symbol, colour and word for a service in a comparison.
+_MARKS = {"removed": ("-", "err", "removed"), "created": ("+", "ok", "added"), "changed": ("±", "warn", "")}
+#: Number of values per service that the detail pane of a stack shows.
+_FEW_VALUES = 6
+
+
+class CurrentRevision(Struct, frozen=True):
+    """What is known about a stack's newest revision."""
+
+    number: int = 0
+    """0 if the stack has no revision."""
+    status: str = ""
+    created: float | None = None
+    changed_by: str = ""
+    """Who holds the stack's lock. Until they finish, the services differ from the revision for a good reason."""
+    drift: StackDrift | None = None
+    """``None`` until it is read, and while the stack is locked."""
+
+    @property
+    def remarks(self) -> tuple[str, ...]:
+        """The words that follow the number, most important first."""
+        if self.changed_by:
+            return ("changing",)
+        drift, failed = self.drift, self.status == "failed"
+        found = {
+            "failed": failed,
+            "drifted": drift and drift.by_hand,
+            "reverted": drift and drift.rolled_back and not failed,
+            "unknown": drift and drift.problem,
+        }
+        return tuple(word for word, applies in found.items() if applies)
+
+
+def current_revision(stack: Stack, ctx: RenderContext) -> CurrentRevision:
+    configs = ctx.snapshot.own_configs
+    now = ctx.now + (clock.significant if (clock := ctx.snapshot.clocks.get(ctx.snapshot.node_id)) else 0.0)
+    locks = (each for each in configs.values() if each.labels.get(LOCK_LABEL) == stack.name)
+    held = next((each for each in locks if now - (each.updated or 0.0) < LOCK_EXPIRY), None)
+    holder = (held.labels.get(f"{LOCK_LABEL}.user") or "someone") if held else ""
+    numbered = {
+        int(number): configs[id]
+        for id in stack.own_configs
+        if (number := configs[id].labels.get(REVISION_LABEL, "")).isdecimal()
+    }
+    if not numbered:
+        return CurrentRevision(changed_by=holder)
+    newest, drift = numbered[max(numbered)], ctx.drift.get(stack.name)
+    if holder or (drift is not None and drift.state.newest is not None and drift.state.newest.id != newest.id):
+        drift = None
+    return CurrentRevision(max(numbered), newest.labels.get(STATUS_LABEL, ""), newest.created, holder, drift)
+
+
+def status_line(word: str) -> Line:
+    """Formats a revision's status, or one of ``CurrentRevision.remarks``."""
+    return state(_LOOKS.get(word, "unknown"), word or "unknown")
+
+
+def revision_cell(current: CurrentRevision) -> Line:
+    """Formats a stack's revision for a list: ``4 ▲ drifted``, ``5 ✗ failed, drifted``."""
+    words = current.remarks
+    remarks = state(_LOOKS.get(words[0], "unknown"), ", ".join(words)) if words else ()
+    return spaced(str(current.number or ""), remarks, gap=1)
+
+
+def revision_line(current: CurrentRevision, ctx: RenderContext) -> Line:
+    """Formats a stack's revision with its status, age and author; empty if there is nothing to say."""
+    if current.changed_by:
+        return spaced(
+            str(current.number or ""), state("updating", f"{current.changed_by} is changing the stack"), gap=1
+        )
+    if not current.number:
+        return ()
+    user = current.drift.state.data.user if current.drift else ""
+    origin = muted(ago(current.created, ctx.now) + (f" by {user}" if user else ""))
+    return spaced(str(current.number), status_line(current.status), origin, gap=1)
+
+
+def drift_line(drift: StackDrift) -> Line:
+    """Summarizes drift in one line: ``▲ by hand: web (image), db (removed)``."""
+    if drift.problem:
+        return state("unknown", f"unknown: {drift.problem}")
+    parts = [
+        f"{cause}: {summary(changes, drift.state.name)}"
+        for cause, changes in (("by hand", drift.by_hand), ("rolled back", drift.rolled_back))
+        if changes
+    ]
+    return state("stale", "; ".join(parts)) if parts else muted("none")
+
+
+def summary(changes: Sequence[ServiceChange], stack: str) -> str:
+    """Names the changed services and their settings: ``web (image, env MODE), db (added)``."""
+    settings = (listing([value.label for value in each.values], 3) or _MARKS[each.action][2] for each in changes)
+    return ", ".join(
+        f"{each.name.removeprefix(f'{stack}_')} ({what})" for each, what in zip(changes, settings, strict=True)
+    )
+
+
+def add_drift(sheet: Sheet, current: CurrentRevision) -> None:
+    """Adds the sections that say what has changed since the current revision."""
+    drift, limit = current.drift, 0 if sheet.full else _FEW_VALUES
+    if drift is None:
+        return
+    if drift.problem:
+        sheet.section("Drift", drift_line(drift))
+    for title, changes in (
+        ("Changed by hand", drift.by_hand),
+        ("Rolled back after a failed update", drift.rolled_back),
+    ):
+        if changes:
+            sheet.head(title, f"revision {current.number} → running")
+            add_changes(sheet, changes, drift.state.name, limit)
+
+
+def add_changes(sheet: Sheet, changes: Sequence[ServiceChange], stack: str, limit: int = 0) -> None:
+    """Adds each service of a comparison with its values, or with the first ``limit`` of them."""
+    for change in changes:
+        mark, tone, word = _MARKS[change.action]
+        sheet.text((f"{mark} ", tone), (change.name.removeprefix(f"{stack}_"), "strong"), (word and f" {word}", tone))
+        shown = change.values[:limit] if limit else change.values
+        for value in shown:
+            sheet.text(_value_line(value), indent=4, hang=2)
+        if len(shown) < len(change.values):
+            sheet.note(f"{len(change.values) - len(shown)} more", indent=4)
+
+
+def _value_line(value: ChangedValue) -> Line:
+    label, before, after = value.label, value.before, value.after
+    if label == "image" and before and after:
+        text = image_change(before, after)
+    elif not (before and after) and label.endswith(f" {before or after}"):  # e.g. a constraint
+        text = "added" if after else "removed"
+    else:
+        text = f"{before or 'none'} → {after or ('removed' if value.removed else 'empty')}"
+    return line((f"{label}  ", "muted"), text)

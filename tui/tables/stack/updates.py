@@ -1,0 +1,103 @@
+"""The list of the images of a stack's services, with whether their registries have newer digests."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from backends.model import Kind, Service, Snapshot
+from backends.quoting import command_line
+from backends.state.relations import relations
+from backends.state.wording import short_image
+from tui.details.sheet import Sheet
+from tui.locations import Location
+from tui.render import Detail, RenderContext
+from tui.tables.cells import image_column, name_column, text_column
+from tui.tables.spec import Column, TableSpec
+from tui.text.span import Line
+from tui.text.symbols import state
+
+if TYPE_CHECKING:
+    from backends.newer_images import ImageComparison
+
+#: Returns the result for a service's image; ``None`` until it arrives.
+Results = Callable[[Service], "ImageComparison | None"]
+NEWER = "newer digest available"
+#: For each verdict, in sort order: the state whose symbol and colour it has, and its explanation.
+_VERDICTS = {
+    NEWER: ("stale", "The tag now points to another image than the one that the service runs."),
+    "unknown": ("unknown", ""),
+    "checking": ("updating", ""),
+    "up to date": ("healthy", "The service runs the image that the tag points to."),
+    "pinned": ("none", "The image was given by digest, so it does not follow a tag. Change it in the Compose file."),
+}
+
+
+def services_of(snapshot: Snapshot, location: Location) -> Iterable[Service]:
+    return relations(snapshot).services_of_stack(location.scope[-1].id) if location.scope else ()
+
+
+def verdict(service: Service, result: ImageComparison | None) -> str:
+    if service.is_pinned:
+        return "pinned"
+    return "checking" if result is None else "unknown" if result.problem else NEWER if result.newer else "up to date"
+
+
+def _short_name(service: Service, _: RenderContext) -> str:
+    return service.name.removeprefix(f"{service.stack}_")
+
+
+def _digest(service: Service) -> str:
+    return service.image.partition("@")[2]
+
+
+def updates_table(results: Results) -> TableSpec[Service]:
+    def word(service: Service, _: RenderContext) -> str:
+        return verdict(service, results(service))
+
+    def cell(service: Service, ctx: RenderContext) -> Line:
+        found, result = word(service, ctx), results(service)
+        return state(_VERDICTS[found][0], f"{found}: {result.problem}" if result and found == "unknown" else found)
+
+    def detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
+        sheet = Sheet(ctx, cells)
+        sheet.fact("registry", cell(service, ctx))
+        sheet.fact("", (_VERDICTS[word(service, ctx)][1], "muted"))
+        sheet.fact("image", short_image(service.image))
+        sheet.fact(
+            "digest", _digest(service).removeprefix("sha256:") or "none; an update pins the tag's current digest"
+        )
+        compact = sheet.lines
+        return sheet.detail(service.name, compact, command_line("dnet-tui update-images", service.stack, service.name))
+
+    def note(ctx: RenderContext, location: Location) -> str:
+        newer = sum(word(service, ctx) == NEWER for service in services_of(ctx.snapshot, location))
+        return f"({newer} with a newer digest)" if newer else ""
+
+    return TableSpec(
+        id="updates",
+        title="Updates",
+        rows=services_of,
+        subject=lambda _: None,
+        depends=frozenset({Kind.SERVICE}),
+        columns=(
+            name_column("name", "SERVICE", 20, _short_name, narrow=16),
+            image_column(32, lambda r: r.image, keep=True, narrow=28),
+            text_column("digest", "DIGEST", 12, lambda r, ctx: _digest(r)[7:19], "muted", drop_order=1),
+            Column(
+                "registry", "REGISTRY", 0, cell, lambda r, ctx: [*_VERDICTS].index(word(r, ctx)), keep=True, narrow=24
+            ),
+        ),
+        order=("name",),
+        filters={"name": lambda r, ctx: r.name, "image": lambda r, ctx: r.image, "registry": word},
+        fault=lambda r, ctx: word(r, ctx) in (NEWER, "unknown"),
+        detail=detail,
+        note=note,
+        empty=("This stack has no services.", ""),
+        needs=frozenset({Kind.SERVICE}),
+        shows_ages=False,
+    )
+
+
+#: The table without results, for key bindings and help.
+UPDATES = updates_table(lambda _: None)
