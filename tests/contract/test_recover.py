@@ -22,6 +22,7 @@ from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.recovery import RecoveryPlan, Unfinished, find_unfinished, prepare_recovery
 from backends.change.run.report import ChangeResult
+from backends.change.spec import nested
 from backends.model import Kind
 from tests.contract.test_changer_contract import ChangerHarness, harness
 
@@ -31,7 +32,10 @@ CONTENT, PASSWORD = "new-content-4711", "hunter2-in-env"
 
 
 class Interruption:
-    """Holds the sender in one of its writes, before or after the engine got it."""
+    """Holds the sender in one of its writes, before or after the engine got it.
+
+    A stack's lock and revisions do not count as writes.
+    """
 
     def __init__(self, harness: ChangerHarness, monkeypatch: pytest.MonkeyPatch, number: int, *, arrives: bool) -> None:
         self.reached, self.resume = asyncio.Event(), asyncio.Event()
@@ -39,8 +43,9 @@ class Interruption:
 
         async def held(method: str, path: str, **more: Any) -> Any:
             nonlocal count
-            count += method != "GET"
-            if method == "GET" or count != number:
+            is_step = method != "GET" and not str(nested(more.get("body"), "Name")).startswith("dnet-tui.")
+            count += is_step
+            if not is_step or count != number:
                 return await call(method, path, **more)
             response = await call(method, path, **more) if arrives else None
             self.reached.set()

@@ -72,7 +72,7 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
         assign(ensure_dict(spec, "TaskTemplate"), "ForceUpdate", nested(before, "TaskTemplate", "ForceUpdate"))
         after = reconciled_spec(before, spec, networks, recorder.api_version)
         if after != before:
-            recorder.update("service", current, after, name, None, headers, state.manual_changes(name))
+            recorder.update("service", current, after, name, None, headers, state.manual_changes(name, after))
         elif not is_job(before):
             recorder.unchanged.append(current["ID"])
     recorder.steps = in_dependency_order(recorder.steps, revision.data.depends_on, (HEALTHY,))

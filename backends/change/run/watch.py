@@ -358,7 +358,7 @@ def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> s
         text = ", ".join(f"{name} {status.running} of {status.wanted}" for name, status in incomplete)
     else:
         run = len(working) - len(incomplete) + sum(status.progress is ConvergenceState.CONVERGED for status in statuses)
-        text = f"{run} of {len(targets)} services running"
+        text = f"{run} of {len(targets)} services {'running' if any(status.wanted for status in statuses) else 'done'}"
     return next((f"{text}; {name}: {status.failures[0]}" for name, status in incomplete if status.failures), text)
 
 

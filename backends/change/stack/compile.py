@@ -25,7 +25,6 @@ from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.image_reference import with_tag
 from backends.change.existing import network_differences
 from backends.change.request import render
-from backends.change.service.changes import changes
 from backends.change.service.check import taken_ports
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.hints import DeployHints
@@ -316,7 +315,7 @@ async def record_writes(
             extra_params = {key: value for key, value in parse_qsl(params) if key != "version"}
             by_hand = last.manual_changes(name, before, after) if kind == "service" else frozenset()
             if recorded is not None and kind == "service":
-                by_hand = recorded.manual_changes(name) & {change.path for change in changes(before, after)}
+                by_hand = recorded.manual_changes(name, after)
             recorder.update(kind, existing or {}, after, name, extra_params, call.headers, by_hand)
     if without_credentials:
         recorder.warnings.append(

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import gzip
+import posixpath
 import re
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -118,13 +119,14 @@ class StackState:
         """What has changed since the newest revision; ``None`` if there is no readable one."""
         return None if self.newest is None or self.newest.problem else differences(self.data.services, self.specs)
 
-    def manual_changes(self, name: str) -> frozenset[tuple[str, ...]]:
-        """Returns the paths of the values of a service that differ from the newest revision."""
+    def manual_changes(self, name: str, after: Spec) -> frozenset[tuple[str, ...]]:
+        """Returns the paths of the values of a service that were changed by hand, and that ``after`` overwrites."""
         if name not in self.data.services or name not in self.services:
             return frozenset()
         ids = {network_name: id for id, network_name in self.network_names.items()}
-        recorded = with_targets(self.data.services[name], ids)
-        return frozenset(change.path for change in _changes(recorded, started(self.services[name]["Spec"])))
+        recorded, current = with_targets(self.data.services[name], ids), self.services[name]["Spec"]
+        by_hand = frozenset(change.path for change in _changes(recorded, started(current)))
+        return by_hand & {change.path for change in changes(current, after)}
 
     def default_target(self) -> Revision | None:
         """Returns the revision that a rollback without a number restores.
@@ -154,7 +156,8 @@ def references(spec: Spec) -> Iterator[tuple[str, Spec]]:
 
 def reference_key(service: str, noun: str, entry: Spec) -> str:
     """Identifies the place where a service mounts a secret or config, whichever version is mounted there."""
-    return f"{service} {noun.lower()} {nested(entry, 'File', 'Name') or ''}"
+    path = posixpath.join("/run/secrets" if noun == "Secret" else "/", str(nested(entry, "File", "Name") or ""))
+    return f"{service} {noun.lower()} {path}"
 
 
 def _changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:

@@ -12,7 +12,7 @@ from backends.fake.make.container import task_container
 from backends.fake.make.service import add_service, published, refresh_endpoint
 from backends.fake.make.task import add_task, attach, set_state
 from backends.fake.profiles import profile_of
-from backends.fake.swarm.placement import available, candidates, eligible, refusal
+from backends.fake.swarm.placement import available, candidates, eligible, meets_constraints, refusal
 from backends.fake.world import ENDED, World
 
 Done = Callable[[Obj], None]
@@ -102,6 +102,10 @@ class Orchestrator:
                     self.create_task(service, slot)
         elif "Global" in mode:
             occupied = {t.get("NodeID") for t in live}
+            for task in live:
+                node = world.nodes.get(task.get("NodeID", ""))
+                if node is not None and not meets_constraints(node, service["Spec"]["TaskTemplate"]):
+                    self.end(task)
             for node in world.nodes.values():
                 if node["ID"] not in occupied and eligible(node, service["Spec"]["TaskTemplate"]):
                     self.create_task(service, 0, node["Description"]["Hostname"])

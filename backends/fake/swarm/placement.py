@@ -22,7 +22,11 @@ def available(node: Obj) -> bool:
 
 def eligible(node: Obj, task_spec: Obj) -> bool:
     """Returns whether a node accepts new tasks and satisfies the constraints in ``task_spec``."""
-    return available(node) and all(satisfies(node, c) for c in task_spec.get("Placement", {}).get("Constraints") or ())
+    return available(node) and meets_constraints(node, task_spec)
+
+
+def meets_constraints(node: Obj, task_spec: Obj) -> bool:
+    return all(satisfies(node, c) for c in task_spec.get("Placement", {}).get("Constraints") or ())
 
 
 def candidates(world: World, task: Obj) -> list[Obj]:

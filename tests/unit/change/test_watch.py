@@ -83,7 +83,7 @@ def test_progress_of_several_services_fits_one_line() -> None:
     assert line((0, 1), (0, 2), (3, 3)) == "many_0 0 of 1, many_1 0 of 2"
     assert line((0, 1), (2, 2), failures=("No such image",)) == "many_0 0 of 1; many_0: No such image"
     assert line(*[(0, 1)] * 37, *[(1, 1)] * 3) == "3 of 40 services running"
-    assert line((0, 0), (0, 0)) == "0 of 2 services running"
+    assert line((0, 0), (0, 0)) == "0 of 2 services done"
     # and an unresponsive engine is reported once; a single service keeps its message
     unreachable = "Its progress is unknown: no answer."
     assert line((0, 1), (0, 1), message=unreachable) == unreachable

@@ -1,0 +1,176 @@
+"""Revisions, drift, rollback and the lock of a stack."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import gzip
+import json
+
+import pytest
+
+from backends.change.stack import history, lock
+from backends.change.stack.lock import LockUnavailable, StackLock
+from backends.change.stack.revisions import object_name, revision_of
+from tests.unit.change.deploy.support import DEPLOY, needs_compose
+
+pytestmark = needs_compose
+BROKEN = {"image": "broken"}
+
+
+@pytest.fixture(autouse=True)
+def broken_image(shop):
+    shop.world.failing.append(("broken", 1, "task: non-zero exit (1)"))
+
+
+def image(shop, service):
+    return shop.harness.spec(f"s_{service}")["TaskTemplate"]["ContainerSpec"]["Image"].partition(":")[0]
+
+
+async def test_rollback_restores_changed_removed_and_added_services(shop):
+    shop.write({"web": {}, "old": {"networks": ["back"]}}, networks={"back": {}})
+    await shop.send()
+    first, old = (await shop.state()).specs, shop.world.find("service", "s_old")["ID"]
+    shop.write({"web": {"image": "httpd"}, "new": {}})
+    await shop.send(f"{DEPLOY} --prune")
+    await shop.harness.until(lambda: all(task.get("ServiceID") != old for task in shop.world.tasks.values()))
+    await shop.send("docker network rm s_back")
+    plan = await shop.send("dnet-tui rollback s")
+    assert (plan.title, plan.command) == ("Roll back s to revision 1", "dnet-tui rollback s 1")
+    assert {each.name: each.action for each in plan.services} == {
+        "s_new": "removed",
+        "s_web": "changed",
+        "s_old": "created",
+    }
+    state = await shop.state()
+    assert (state.data.action, state.drift, list(state.specs)) == ("rollback to 1", (), list(first))
+    assert image(shop, "web") == "nginx"
+    assert not (await shop.plan("dnet-tui rollback s 1")).changes
+
+
+async def test_drift_is_reported_kept_as_a_revision_and_undone_first(shop):
+    shop.write({"web": {"environment": {"API_TOKEN": "abc"}}})
+    await shop.send()
+    await shop.send("docker service update --force s_web")
+    assert (await shop.state()).drift == ()
+    await shop.send("docker service update --replicas 3 --env-add API_TOKEN=hunter2 s_web")
+    (drift,) = (await shop.state()).drift
+    assert {value.label: value.after for value in drift.values} == {"env API_TOKEN": "***", "replicas": "3"}
+    plan = await shop.send("dnet-tui rollback s")
+    assert "Overwrites 2 values" in " ".join(plan.cautions)
+    assert ("undo", "dnet-tui rollback s 2") in plan.facts
+    assert [action for *_, action in await shop.history()] == ["deploy", "changed by hand", "rollback to 1"]
+    assert shop.harness.spec("s_web")["Mode"] == {"Replicated": {"Replicas": 1}}
+
+
+async def test_a_failed_dependency_stops_the_deploy_and_rolls_it_back(shop):
+    web = {"depends_on": {"db": {"condition": "service_healthy"}}}
+    shop.write({"db": {}, "web": web})
+    await shop.do()
+    shop.write({"db": BROKEN, "web": web | {"image": "httpd"}})
+    result = await shop.apply(await shop.plan(f"{DEPLOY} --rollback-on-failure"))
+    assert not result.ok
+    assert "Stopped there; not changed: s_web. s rolled back to revision 1" in result.text
+    assert await shop.history() == [
+        (1, "deployed", "deploy"),
+        (2, "failed", "deploy"),
+        (3, "deployed", "rollback to 1"),
+    ]
+    assert (image(shop, "db"), image(shop, "web")) == ("nginx", "nginx")
+    assert "PreviousSpec" not in shop.world.find("service", "s_web")
+
+
+async def test_failed_deploys_do_not_push_out_the_revision_that_worked(shop, monkeypatch):
+    monkeypatch.setattr(history, "KEPT", 2)
+    shop.write({"web": {}})
+    await shop.send()
+    for number in range(2):
+        shop.write({"web": {}, "new": {"image": f"broken:{number}"}})
+        result = await shop.apply(await shop.plan())
+        assert result.text.endswith("To go back, run dnet-tui rollback s 1.")
+    assert [number for number, *_ in await shop.history()] == [1, 3]
+    assert (await shop.state()).default_target().number == 1
+
+
+async def test_docker_stack_deploy_records_a_revision_and_stack_rm_removes_it(shop):
+    (shop.folder / "s.yml").write_text(json.dumps({"version": "3.8", "services": {"web": {"image": "nginx"}}}))
+    line = f"docker stack deploy --resolve-image never -c {shop.folder}/s.yml s"
+    await shop.send(line)
+    assert await shop.history() == [(1, "unconfirmed", "docker stack deploy")]
+    assert not (await shop.plan(line)).changes
+    await shop.harness.changer.submit(await shop.plan("docker stack rm s"))
+    assert shop.names("config", "dnet-tui.s.") == []
+
+
+async def test_two_deploys_do_not_interleave(shop):
+    shop.write({"a": {}, "b": {}})
+    await shop.send()
+    plans = []
+    for name in ("httpd", "redis"):
+        shop.write({"a": {"image": name}, "b": {"image": name}})
+        plans.append(await shop.plan())
+    outcomes = await asyncio.gather(*map(shop.harness.changer.submit, plans))
+    assert sorted(len(outcome.done) for outcome in outcomes) == [0, 2]
+    assert image(shop, "a") == image(shop, "b")
+    # The other plan is outdated, even after the lock is gone.
+    late = await shop.harness.changer.submit(plans[[bool(outcome.done) for outcome in outcomes].index(False)])
+    assert late.message.endswith("recorded revision 2 of s in the meantime; nothing was sent.")
+    assert shop.names("config", "dnet-tui.s.lock") == []
+
+
+async def test_an_abandoned_lock_expires_and_its_holder_notices(shop, monkeypatch):
+    engine = shop.harness.cluster.engine
+    theirs, ours = StackLock(engine, "s"), StackLock(engine, "s")
+    await theirs.acquire()
+    with pytest.raises(LockUnavailable, match="has been changing s for"):
+        await ours.acquire()
+    monkeypatch.setattr(lock, "_RENEW_INTERVAL", 0.0)
+    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(lock.EXPIRY + 1)
+    await theirs.confirm()
+    with pytest.raises(LockUnavailable):
+        await ours.acquire()
+    monkeypatch.undo()
+    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(lock.EXPIRY + 1)
+    await ours.acquire()
+    await ours.release()
+    monkeypatch.setattr(lock, "_RENEW_INTERVAL", 0.0)
+    with pytest.raises(LockUnavailable, match="taken or removed the lock"):
+        await theirs.confirm()
+    await theirs.release()
+
+
+def config(content, name="dnet-tui.s.revision-7"):
+    labels = {"com.docker.stack.namespace": "s", "dnet-tui.revision": "7", "dnet-tui.revision.status": "deployed"}
+    return {"ID": "x", "Spec": {"Name": name, "Labels": labels, "Data": base64.b64encode(content).decode()}}
+
+
+def test_format_1_is_read():
+    stored = b"""{"format": 1, "user": "ann@m1", "action": "deploy", "command": "dnet-tui deploy s", "later": 1,
+        "services": {"s_a": {"Name": "s_a"}}, "networks": {"s_n": {"Name": "s_n"}},
+        "depends_on": {"s_a": {"s_b": "service_healthy"}}, "declared": {"s_a secret /pw": "s_pw"}}"""
+    revision = revision_of(config(gzip.compress(stored)))
+    assert (revision.number, revision.is_usable, revision.data.user) == (7, True, "ann@m1")
+    assert (revision.data.services, revision.data.declared) == ({"s_a": {"Name": "s_a"}}, {"s_a secret /pw": "s_pw"})
+    assert revision_of(config(gzip.compress(stored), "a-copy")) is None
+
+
+@pytest.mark.parametrize(
+    ("content", "problem"),
+    [
+        (gzip.compress(b'{"format": 2}'), "newer dnet-tui"),
+        (b"plain", "damaged"),
+        (gzip.compress(b"[]"), "damaged"),
+        (gzip.compress(b'{"format": 1, "services": {"a": {"TaskTemplate": {"Networks": [1]}}}}'), "damaged"),
+    ],
+    ids=["newer", "not compressed", "not an object", "bad spec"],
+)
+def test_an_unreadable_revision_says_why(content, problem):
+    revision = revision_of(config(content))
+    assert problem in revision.problem
+    assert not revision.is_usable
+
+
+def test_config_names_fit_and_differ():
+    names = {object_name(stack, "revision-123456") for stack in ("a" * 62 + "b", "a" * 63, "a b", "a-b")}
+    assert len(names) == 4
+    assert max(map(len, names)) <= 65
