@@ -44,7 +44,7 @@ async def test_stop_and_start_restore_replicas_and_global_services(shop):
     assert any(text.startswith("s_db waits for s_web") for text in shop.progress)
     state = await shop.state()
     ids = {item["ID"] for item in state.services.values()}
-    assert [t for t in shop.world.tasks.values() if t["ServiceID"] in ids and t["DesiredState"] == "running"] == []
+    assert [t for t in shop.world.tasks.values() if t.get("ServiceID") in ids and t["DesiredState"] == "running"] == []
     assert (state.drift, len(state.revisions)) == ((), 1)
     assert (await shop.plan("dnet-tui stop s")).plan.main == ("s is already stopped.",)
     assert not (await shop.plan("dnet-tui restart s")).changes

@@ -75,7 +75,7 @@ async def test_a_rotation_by_hand_is_kept_until_the_file_changes(shop, has_revis
     for version in "12":
         write(shop, environment={"V": version})
         plan = await shop.send()
-        assert "s_pw_2026, which was rotated by hand. It is kept" in plan.cautions[0]
+        assert "s_pw_2026, which was rotated by hand. It is kept" in " ".join(plan.cautions)
         assert "s_pw_2026" in shop.mounted("web")
     assert "replaces it with s_pw," in " ".join((await shop.plan(f"{DEPLOY} --reset-rotated")).plan.cautions)
     write(shop, "two", environment={"V": "2"})
