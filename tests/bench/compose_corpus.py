@@ -4,11 +4,13 @@ Each subfolder of ``FOLDER`` is a project. A file ``COMPOSE_FILE`` in it names t
 name. For each project, the table says which command deploys it, and where the engine's objects differ.
 
 Run it on the manager of a swarm that has no services and only drained nodes, so that nothing is pulled or started.
+A deploy that waits for a dependency stops there. Such a project is deployed again without the waits, and marked ``*``.
 """
 
 from __future__ import annotations
 
 import argparse
+import asyncio
 import json
 import os
 import re
@@ -20,6 +22,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.compose.load import load_project
 from backends.model import STACK_LABEL
 
 _STANDARD_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
@@ -78,8 +82,20 @@ def _deploy(command: list[str], folder: Path, stack: str, state: str) -> tuple[s
         deadline = time.monotonic() + 20
         while (left := set(_ids(kind)) - before[kind]) and time.monotonic() < deadline:
             _docker(kind, "rm", *left)
-    lines = [line.strip() for line in (result.stderr or result.stdout).splitlines() if line.strip()]
-    return (" | ".join(lines[-6:]) or f"exit code {result.returncode}") if result.returncode else "", objects
+    lines = (result.stderr or result.stdout).splitlines() or [f"exit code {result.returncode}"]
+    start = max((index for index, line in enumerate(lines) if line.startswith(("dnet-tui: ", "failed"))), default=-1)
+    return " ".join(" ".join(lines[start:][:2]).split()) if result.returncode else "", objects
+
+
+def _without_waits(folder: Path, file: str) -> str:
+    """Returns an override file with which no service waits for another."""
+    project = asyncio.run(load_project([file], (), (), folder.name, CommandEnvironment(folder=str(folder))))
+    services = {
+        name: {"depends_on": {other: {"condition": "service_started"} for other in service["depends_on"]}}
+        for name, service in project.model["services"].items()
+        if service.get("depends_on")
+    }
+    return json.dumps({"services": services})
 
 
 def main() -> None:
@@ -103,11 +119,15 @@ def main() -> None:
             (their_error, their_specs), (our_error, our_specs) = (
                 _deploy(command, folder, folder.name, state) for command in (theirs, ours)
             )
+            if waits := "not available for new tasks" in our_error:
+                override = Path(state, "override.yaml")
+                override.write_text(_without_waits(folder, file))
+                our_error, _ = _deploy([*ours, "-c", str(override)], folder, folder.name, state)
         compared = not (their_error or our_error or (folder / ".env").exists())
         paths = list(differences(our_specs, their_specs)) if compared else []
         for key, count in zip(totals, (not their_error, not our_error, compared, compared and not paths), strict=True):
             totals[key] += count
-        verdicts = f"docker {'no ' if their_error else 'yes'}  dnet-tui {'no ' if our_error else 'yes'}"
+        verdicts = f"docker {'no ' if their_error else 'yes'}  dnet-tui {'no ' if our_error else 'yes'}{' *'[waits]}"
         print(f"{folder.name:<18} {verdicts}  {'specs differ' if paths else 'specs equal' if compared else ''}")
         for label, text in (("docker", their_error), ("dnet-tui", our_error), ("differs", ", ".join(paths))):
             if text:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from backends.change.compose.section import ModelSection
 from backends.change.spec import Spec, ensure_dict
 
@@ -20,8 +18,8 @@ _RESOURCES = {
 _ROLLOUTS = ("update_config", "rollback_config")
 
 
-def deploy_keys(service: ModelSection, awaited: bool) -> Spec:
-    """Returns the ``deploy`` and ``restart`` keys of a service. ``awaited``: others wait for it to complete."""
+def deploy_section(service: ModelSection, awaited: bool) -> Spec:
+    """Returns the ``deploy`` section of a service. ``awaited``: others wait for it to complete."""
     section = service.child("deploy")
     deploy = section.take("mode", "endpoint_mode", "replicas", "labels")
     for key in _ROLLOUTS:
@@ -38,10 +36,10 @@ def deploy_keys(service: ModelSection, awaited: bool) -> Spec:
     deploy["placement"]["preferences"] = [entry.take("spread") for entry in placement.entries("preferences")]
     deploy["resources"] = _resources(service, section.child("resources"))
     _scale(service, section, deploy)
-    restart = _restart(service, deploy, awaited)
+    _restart(service, deploy, awaited)
     if awaited:
         _make_job(service, deploy)
-    return {"deploy": deploy, **restart}
+    return deploy
 
 
 def _resources(service: ModelSection, section: ModelSection) -> Spec:
@@ -79,26 +77,22 @@ def _scale(service: ModelSection, section: ModelSection, deploy: Spec) -> None:
         section.note("replicas", "has no effect on a global service")
 
 
-def _restart(service: ModelSection, deploy: Spec, awaited: bool) -> Spec:
-    """Translates ``restart``. Returns it if the docker CLI gives it the right meaning by itself."""
-    restart: Any = service.pop("restart")
+def _restart(service: ModelSection, deploy: Spec, awaited: bool) -> None:
+    restart = service.pop("restart")
     if restart is None:
-        return {}
+        return
     if "restart_policy" in deploy:
         service.note("restart", "has no effect; deploy.restart_policy wins")
-        return {}
+        return
     name, _, attempts = str(restart).partition(":")
     conditions = {"no": "none", "false": "none", "always": "any", "unless-stopped": "any", "on-failure": "on-failure"}
     if name not in conditions or (attempts and not attempts.isdecimal()):
         fix = "use no, always, unless-stopped, on-failure or on-failure:N"
         service.fail("restart", f"has the unknown restart policy {restart}", fix)
-        return {}
+        return
     condition = "on-failure" if awaited and conditions[name] == "any" else conditions[name]
     service.note("restart", f"becomes deploy.restart_policy.condition: {condition}", translated=True)
-    if condition != "none" and not awaited:
-        return {"restart": restart}
     deploy["restart_policy"] = {"condition": condition} | ({"max_attempts": int(attempts)} if attempts else {})
-    return {}
 
 
 def _make_job(service: ModelSection, deploy: Spec) -> None:

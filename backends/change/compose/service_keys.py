@@ -12,7 +12,7 @@ from typing import Any
 
 from backends.change.compose import cli_features as features
 from backends.change.compose.cli_features import StackFeature, StackFormat
-from backends.change.compose.deploy_section import deploy_keys
+from backends.change.compose.deploy_section import deploy_section
 from backends.change.compose.section import ModelSection
 from backends.change.spec import Spec
 
@@ -43,7 +43,7 @@ def translate_service(service: ModelSection, file_format: StackFormat, awaited: 
     _network_mode(service)
     return {
         **result,
-        **deploy_keys(service, awaited),
+        "deploy": deploy_section(service, awaited),
         "credential_spec": service.child("credential_spec").take("config", "file", "registry"),
         "environment": dict(_environment(service.child("environment"))),
         "extra_hosts": _unique(re.sub(r"^([^=:]*)=", r"\1:", host) for host in service.pop("extra_hosts", ())),

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 import re
+from collections.abc import Container
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
@@ -36,7 +37,10 @@ def translate(project: Project, env: CommandEnvironment) -> StackFile:
     sections = root.entries("services")
     graph = read_dependencies(sections)
     awaited = {name for edges in graph.values() for name, condition in edges.items() if condition == COMPLETED}
-    services = {section.key: translate_service(section, file_format, section.key in awaited) for section in sections}
+    services: dict[str, Spec] = {}
+    for section in sections:
+        service = translate_service(section, file_format, section.key in awaited)
+        services[_service_key(section, service, services.keys() | graph.keys())] = service
     modes = {f"{project.name}_{key}": mode for key in services if (mode := _take_job(services[key], file_format))}
     joined = {name for service in services.values() for name in service["networks"] or ("default",)}
     file: Spec = {
@@ -58,13 +62,31 @@ def translate(project: Project, env: CommandEnvironment) -> StackFile:
     root.note_rest()
     if log.errors:
         raise BadCommand(*log.errors)
+    names = {section.key: f"{project.name}_{key}" for section, key in zip(sections, services, strict=True)}
     depends_on = {
-        f"{project.name}_{name}": {f"{project.name}_{other}": condition for other, condition in edges.items()}
+        names[name]: {names[other]: condition for other, condition in edges.items()}
         for name, edges in graph.items()
         if edges
     }
     notes = tuple(sorted(dict.fromkeys(log.notes), key=_file_order))
     return StackFile(_dump(file), contents, depends_on, notes, modes)
+
+
+def without_dots(key: str) -> str:
+    """Returns the key of a service or network as Swarm allows it in a name."""
+    return key.replace(".", "-")
+
+
+def _service_key(section: ModelSection, service: Spec, taken: Container[str]) -> str:
+    """Returns the service's key in the stack file. If that is a new one, adds the old one as a network alias."""
+    key = without_dots(section.key)
+    if key in taken:
+        return section.key
+    service["networks"] = service["networks"] or {"default": {"aliases": []}}
+    for attachment in service["networks"].values():
+        attachment["aliases"] = list(dict.fromkeys([*attachment["aliases"], section.key]))
+    section.note("", f"is named {key}, with its old name as alias", translated=True)
+    return key
 
 
 def _take_job(service: Spec, file_format: StackFormat) -> Spec:
@@ -112,6 +134,9 @@ def _network(section: ModelSection, joined: bool) -> Spec:
             section.note("", "has no effect; no service joins it")
     if not joined or "external" in network:
         return network
+    if "." in section.key and not section.is_written("name"):
+        network["name"] = without_dots(network["name"])
+        section.note("", f"is named {network['name']}; Swarm allows no dots", translated=True)
     network |= section.take("driver", "internal", "attachable", "labels")
     if network.get("driver") == "bridge":
         network["driver"] = "overlay"

@@ -13,7 +13,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.compose.load import load_project
 from backends.change.compose.project import Project
-from backends.change.compose.translate import translate
+from backends.change.compose.translate import translate, without_dots
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.deploy.rotation import Rotation
 from backends.change.spec import as_object
@@ -50,11 +50,13 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
         content = file.contents.get((call.path.split("/")[1], str(as_object(call.body).get("Name"))))
         if content is not None:
             as_object(call.body)["Data"] = base64.b64encode(content).decode()
+        if call.path.startswith("/services/") and (mode := file.modes.get(str(as_object(call.body).get("Name")))):
+            as_object(call.body)["Mode"] = dict(mode)
     state = await read_stack(recorder.engine, request.name)
     rotation = Rotation(recorder, state, keeps_manual=not request.options.flag("reset-rotated"))
     responder.writes = await rotation.rewrite(responder.writes)
     # As with docker compose, a service whose profile is not active is left alone.
-    responder.keep({f"{request.name}_{name}" for name in project.inactive})
+    responder.keep({f"{request.name}_{without_dots(name)}" for name in project.inactive})
     await record_writes(request, responder, recorder, env, locate, state)
     recorder.steps = in_dependency_order(recorder.steps, file.depends_on, (HEALTHY, COMPLETED))
     kept = plan_revision(recorder, state, "deploy", file.depends_on, rotation.declared)
@@ -68,7 +70,8 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     notes = (*project.notes, *file.notes)
 
     def locate_key(service: str, *keys: str | int) -> FilePosition | None:
-        return project.locate("services", service.removeprefix(f"{project.name}_"), *keys)
+        key = service.removeprefix(f"{project.name}_")
+        return project.locate("services", next((name for name in services if without_dots(name) == key), key), *keys)
 
     recorder.stack = replace(
         recorder.stack,

@@ -186,8 +186,10 @@ async def requests(folder, text, cli, contents=()):
     args = ["stack", "deploy", "--resolve-image=never", "-c", "-", "shop"]
     result = await run_docker(cli, args, engine, environment(folder, cli), "1.51", text.encode())
     assert result.code == 0, result.stderr
-    for body in bodies.values():  # old CLIs send these in random order
-        body.get("TaskTemplate", {}).get("ContainerSpec", {}).get("Ulimits", []).sort(key=json.dumps)
+    assert text is STACK_FILE or "Ignoring" not in result.stderr
+    for body in bodies.values():
+        for key in ("Ulimits", "Secrets"):  # the CLI's order is random
+            body.get("TaskTemplate", {}).get("ContainerSpec", {}).get(key, []).sort(key=json.dumps)
     return bodies
 
 
@@ -275,6 +277,21 @@ async def test_an_awaited_job_has_bounded_attempts(tmp_path):
         {"condition": "on-failure", "max_attempts": 3, "delay": "1s"},
     ]
     assert services["global"]["deploy"]["mode"] == "global-job" or file.modes["shop_global"] == {"GlobalJob": {}}
+
+
+async def test_a_name_with_a_dot_is_replaced_and_stays_an_alias(tmp_path):
+    text = """\
+services:
+  app.db: {image: a}
+  app.web: {image: a, networks: [app.net], depends_on: [app.db]}
+networks: {app.net: }
+"""
+    file = await translated(tmp_path, text)
+    bodies = await requests(tmp_path, file.text, CLIS[0])
+    assert bodies["shop_app-db"]["TaskTemplate"]["Networks"][0]["Aliases"] == ["app.db", "app-db"]
+    assert bodies["shop_app-web"]["TaskTemplate"]["Networks"][0]["Target"] == "shop_app-net"
+    assert file.depends_on == {"shop_app-web": {"shop_app-db": "service_started"}}
+    assert {"app.db", "app.web", "network app.net"} < {note.key for note in file.notes if note.translated}
 
 
 async def test_an_unknown_key_is_noted(tmp_path):
