@@ -1,7 +1,8 @@
 """Translates a Compose project into a file that ``docker stack deploy`` accepts.
 
 Each key is passed on, translated with a note, or noted as having no effect. A key that ``docker stack deploy`` accepts
-keeps the meaning that it has there, even if the CLI ignores it. The exception is ``restart: "no"``.
+keeps the meaning that it has there, even if the CLI ignores it. The exceptions have a note: ``restart: "no"``, and
+an ``env_file`` with quotes, variables or comments in its values.
 """
 
 from __future__ import annotations
@@ -10,12 +11,15 @@ import json
 import os
 import re
 from collections.abc import Container
+from contextlib import suppress
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand
 from backends.change.compose.cli_features import JOBS, StackFormat
 from backends.change.compose.dependencies import read_dependencies
+from backends.change.compose.interpolation import estimated
+from backends.change.compose.nodes import entries, text_of
 from backends.change.compose.project import Project, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
@@ -25,6 +29,8 @@ from backends.change.stack.order import COMPLETED
 
 #: Drivers whose networks exist on one node, unless they are created with ``--scope swarm``.
 _LOCAL_DRIVERS = ("macvlan", "ipvlan", "host", "none", "null")
+#: A line of an env file with a quoted value, a variable or a comment.
+_NOT_LITERAL = re.compile(rb"""^[^#=\n]*=(?:["']|.*(?:\$|[ \t]#))""", re.MULTILINE)
 #: Characters that JSON allows in a string, but YAML rejects or reads as a line break.
 _NOT_YAML = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
@@ -39,6 +45,7 @@ def translate(project: Project, env: CommandEnvironment) -> StackFile:
     awaited = {name for edges in graph.values() for name, condition in edges.items() if condition == COMPLETED}
     services: dict[str, Spec] = {}
     for section in sections:
+        _note_env_files(section, env)
         service = translate_service(section, file_format, section.key in awaited)
         services[_service_key(section, service, services.keys() | graph.keys())] = service
     modes = {f"{project.name}_{key}": mode for key in services if (mode := _take_job(services[key], file_format))}
@@ -70,6 +77,16 @@ def translate(project: Project, env: CommandEnvironment) -> StackFile:
     }
     notes = tuple(sorted(dict.fromkeys(log.notes), key=_file_order))
     return StackFile(_dump(file), contents, depends_on, notes, modes)
+
+
+def _note_env_files(service: ModelSection, env: CommandEnvironment) -> None:
+    """Notes an ``env_file`` that Compose has parsed where ``docker stack deploy`` takes each value literally."""
+    for source, _, node in service.project.locate.places(*service.path, "env_file"):
+        for name in filter(None, map(text_of, entries(node))):
+            with suppress(OSError):
+                path = os.path.join(source.folder, estimated(name, source.scope.estimates))
+                if os.path.isfile(path) and _NOT_LITERAL.search(env.read_file(path)):
+                    service.note("env_file", "is read as by Compose: quotes, $ and # count", translated=True)
 
 
 def without_dots(key: str) -> str:

@@ -294,6 +294,15 @@ networks: {app.net: }
     assert {"app.db", "app.web", "network app.net"} < {note.key for note in file.notes if note.translated}
 
 
+async def test_an_env_file_is_noted_only_if_docker_would_read_it_differently(tmp_path):
+    (tmp_path / "plain.env").write_text('# A="1"\nA=b#c\n')
+    (tmp_path / "quoted.env").write_text('A="1"\n')
+    file = await translated(
+        tmp_path, "services: {a: {image: a, env_file: plain.env}, b: {image: a, env_file: [quoted.env]}}"
+    )
+    assert [(note.key, note.translated) for note in file.notes] == [("b: env_file", True)]
+
+
 async def test_an_unknown_key_is_noted(tmp_path):
     (tmp_path / "compose.yaml").write_text("services: {web: {image: a}}")
     env = environment(tmp_path)
