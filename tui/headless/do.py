@@ -22,7 +22,7 @@ from tui.headless.arguments import Arguments
 from tui.headless.failure import record_error
 from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, plan_rows, prepare, print_usage
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
+from tui.options import STACK_COMMANDS, UsageError
 from tui.text.clean import clean
 
 #: Exit codes: refused or failed; outcome unknown.
@@ -155,8 +155,11 @@ async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: boo
     if plan.verdict is ConfirmationLevel.DO or args.yes:
         return True
     if not plain.can_ask():
-        message = plan.message[0].lower() + plan.message[1:]
-        raise UsageError(f"{plan.title}: {message} Cannot ask without a terminal; use --yes")
+        message = plan.message if plan.request.is_docker else " ".join(plan.main)
+        review = ", or --plan to see the changes" if args.command in STACK_COMMANDS else ""
+        raise UsageError(
+            f"{plan.title}: {message[0].lower()}{message[1:]} Cannot ask without a terminal; use --yes{review}"
+        )
     if plan.verdict is ConfirmationLevel.CONFIRM:
         _note_plan(plan)
         return (await plain.prompt(f"{plan.title}? Type yes: ")).lower() == "yes"
