@@ -80,8 +80,9 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
             plain.print_message(text)
     if prepared.changes:
         changer.require_writable()
-        if plan.errors and not plan.fatal:
-            return _fail(args, FAILED, *map(format_diagnostic, plan.errors))
+    if plan.errors and not plan.fatal and (prepared.changes or not plan.request.is_docker):
+        return _fail(args, FAILED, *map(format_diagnostic, plan.errors))
+    if prepared.changes:
         confirmed = False
         try:
             confirmed = await confirm(plan, args, production, in_full=for_stack)
