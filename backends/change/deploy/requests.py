@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import ClassVar, Self
+from typing import TYPE_CHECKING, ClassVar, Self
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source, detach_flag
-from backends.change.compose.project import Project
 from backends.change.request import SingleTargetRequest
 from backends.change.stack.requests import StackDeploy
+
+if TYPE_CHECKING:  # it loads the YAML library
+    from backends.change.compose.project import Project
 
 #: How long a service waits for its dependencies by default, in nanoseconds.
 WAIT_TIMEOUT = 30 * 60 * 10**9

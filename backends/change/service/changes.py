@@ -9,8 +9,8 @@ keeps running as long as its node still qualifies. See ``IsTaskDirty`` in ``mana
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
@@ -225,12 +225,41 @@ IMAGE, PLATFORMS = (*CONTAINER, "Image"), ("TaskTemplate", "Placement", "Platfor
 _DERIVED = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
 
 
-def changed_values(field_changes: Iterable[FieldChange], networks: Mapping[str, str]) -> tuple[ChangedValue, ...]:
+def changed_values(
+    field_changes: Iterable[FieldChange], networks: Mapping[str, str], by_hand: Container[Path] = ()
+) -> tuple[ChangedValue, ...]:
     """Converts the differences between two service specs to rows for display, with secrets redacted.
 
     Omits fields that are derived from other settings. For example, the platforms are derived from the image.
+    ``by_hand`` has the paths to mark as ``manually_changed``.
     """
-    return tuple(_changed_value(change, networks) for change in field_changes if change.path[:3] not in _DERIVED)
+    shown = [change for change in field_changes if change.path[:3] not in _DERIVED]
+    added = {_mount_of(change, change.after): change for change in shown if change.before is None}
+    replaced = {
+        change.path: added[mount]
+        for change in shown
+        if change.after is None and (mount := _mount_of(change, change.before)) and mount in added
+    }
+    values = []
+    for change in (each for each in shown if each not in replaced.values()):
+        new = replaced.get(change.path)
+        value = _changed_value(change, networks) if new is None else _new_version(change, new)
+        values.append(replace(value, manually_changed=change.path in by_hand))
+    return tuple(values)
+
+
+def _mount_of(change: FieldChange, entry: Any) -> tuple[str, ...]:
+    """Identifies the file that a secret or config is mounted as, with its mode and owner; empty for other values."""
+    is_file = change.path[2:3] in (("Secrets",), ("Configs",)) and nested(entry, "File")
+    return (change.path[2], str(entry["File"].get("Name")), _format_file(entry)) if is_file else ()
+
+
+def _new_version(removed: FieldChange, added: FieldChange) -> ChangedValue:
+    """Describes the replacement of a secret or config by another one that is mounted as the same file."""
+    noun = removed.path[2].removesuffix("s")
+    label = f"{noun.lower()} {removed.before['File'].get('Name')}"
+    old, new = (str(entry.get(f"{noun}Name")) for entry in (removed.before, added.after))
+    return ChangedValue(label, old, new, removed.effect, f"{label}: {old} → {new}.")
 
 
 def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from backends.change.effects import Action
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
@@ -128,11 +127,7 @@ def _outcomes(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compil
 
 def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceChange:
     before, after = as_object(target.before), as_object(target.after)
-    field_changes = changes(before, after)
-    # Derived values get no row.
-    networks = network_names(snapshot)
-    shown = {change.label(networks): change.path in target.manual_changes for change in field_changes}
-    values = [replace(v, manually_changed=shown.get(v.label, False)) for v in changed_values(field_changes, networks)]
+    values = changed_values(changes(before, after), network_names(snapshot), target.manual_changes)
     values += reordered_values(before, after)
     counts = task_counts(compiled.effects, target.name)
     summary = task_summary(counts) or (
