@@ -45,6 +45,8 @@ def _files_hint(view: FormView) -> Line | None:
 
 
 def _folder(view: FormView) -> Line | None:
+    if view.list("compose-file") and all(path.startswith(("/", "~")) for path in view.list("compose-file")):
+        return None
     try:
         return quiet(f"relative to {folders.abbreviate(view.environment.absolute('.'))}")
     except OSError:  # the working directory was removed

@@ -77,7 +77,7 @@ def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, s
     """Yields (node, feature, what docker accepts instead) for the features that explain an error."""
     if root is None:
         return
-    if "forbidden properties" in message:
+    if "forbidden properties" in message or "contains unsupported options" in message:
         for key in (key for name in _FORBIDDEN for key in matching_keys(root, ["services", "*", name])):
             yield key, key.value, _INSTEAD.get(key.value, "")
     elif extra := re.search(r"(?:\(root\)|(\S+)) Additional property (\S+) is not allowed", message):

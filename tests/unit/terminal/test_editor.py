@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tui.terminal.editor import EditorError, edit_text, editor_command, tmpfs_directory
+from tui.terminal.editor import EditorError, edit_text, editor_command, file_arguments, tmpfs_directory
 
 
 class App:
@@ -105,3 +105,17 @@ def test_a_folder_on_a_disk_is_refused(tmp_path: Path) -> None:
     # AND XDG_RUNTIME_DIR is used if it is a tmpfs
     mounts.write_text(f"/dev/sda1 / ext4 rw 0 0\nrun {tmp_path} tmpfs rw 0 0\n")
     assert tmpfs_directory({"XDG_RUNTIME_DIR": str(tmp_path)}, mounts) == str(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("editor", "line", "arguments"),
+    [
+        ("vim.basic", 7, ("+7", "/p/{a}.yml")),
+        ("nano", 0, ("/p/{a}.yml",)),
+        ("code", 7, ("--goto", "/p/{a}.yml:7")),
+        ("hx", 7, ("/p/{a}.yml:7",)),
+        ("unknown", 7, ("/p/{a}.yml",)),
+    ],
+)
+def test_a_file_is_opened_at_a_line(editor, line, arguments, tmp_path):
+    assert file_arguments(str(tmp_path / editor), Path("/p/{a}.yml"), line) == arguments

@@ -14,7 +14,6 @@ from tui.actions.line import docker_lines
 from tui.actions.line.command import applicable_action, takes_name
 from tui.actions.line.context import NAMED, LineContext, Suggestion, kinds_of, verbs
 from tui.actions.line.filter import fields
-from tui.actions.line.own_lines import DEPLOY_ACTION
 from tui.actions.network.forwarding import exposed
 from tui.actions.shell import LOOKUP_ORDER
 from tui.actions.spec import ActionSpec
@@ -97,9 +96,7 @@ def _first(prefix: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestio
     for alias, line in line_ctx.keymap.aliases.items():
         if alias.startswith(prefix):
             yield Suggestion(f":{alias}", f"your alias for :{line}", alias)
-    # Enter runs the first match, and :de stands for :describe.
-    starts.sort(key=lambda item: (item[1].id == DEPLOY_ACTION, item[0]))
-    for word, action in (*starts, *sorted(aliased, key=lambda item: item[0])):
+    for word, action in (*sorted(starts, key=lambda item: item[0]), *sorted(aliased, key=lambda item: item[0])):
         yield _verb(word, action, line_ctx)
     if "docker".startswith(prefix) and prefix:
         yield Suggestion(":docker …", "a docker command", "docker ")

@@ -7,7 +7,6 @@ import re
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.context import verbs
 
-DEPLOY_ACTION = "stack.deploy"
 #: Start of one of dnet-tui's own commands.
 OWN_LINE = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?dnet-tui\s")
 _DEPLOY = re.compile(r"deploy(?!\S)", re.IGNORECASE)
@@ -17,7 +16,7 @@ def spelled_out(line: str, keymap: Keymap) -> str:
     """Turns ``deploy …`` into ``dnet-tui deploy …``, unless the user has an alias or a command of that name."""
     if not _DEPLOY.match(line) or "deploy" in keymap.aliases:
         return line
-    is_builtin = any(action.id == DEPLOY_ACTION for action in verbs(keymap).get("deploy", ()))
+    is_builtin = any(action.id == "stack.deploy" for action in verbs(keymap).get("deploy", ()))
     return _DEPLOY.sub("dnet-tui deploy", line, count=1) if is_builtin else line
 
 

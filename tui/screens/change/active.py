@@ -52,8 +52,10 @@ class ActiveChanges:
             if change.awaiting_answer:
                 dropped.append(f"{change.title}: awaiting confirmation; nothing was sent.")
             elif change.title in half_done:
+                awaited = f" ({change.status.partition(':')[0]})" if " waits for " in change.status else ""
                 sent.append(
-                    f"{change.title}: partly applied. You can finish or undo it the next time you start dnet-tui."
+                    f"{change.title}: partly applied{awaited}. "
+                    "You can finish or undo it the next time you start dnet-tui."
                 )
             elif change.accepted:
                 status = f" ({change.status.rstrip('.')})" if change.status else ""
