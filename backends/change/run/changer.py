@@ -44,7 +44,7 @@ from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, build_result, target_label
 from backends.change.run.send import recheck, send, with_outcome
-from backends.change.run.stack_run import StackRun, record_result
+from backends.change.run.stack_run import StackRun, discard_superseded, record_result
 from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, NodeWatch, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
@@ -405,6 +405,8 @@ class Changer:
         remember = verb_of(plan.request).on_success
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, engine, self.environment)
+        if outcome.state is OutcomeState.DONE:
+            discard_superseded(plan.request, folder_of(self.journal), self.cluster.snapshot)
         if self.tracker is not None:
             self.tracker.sent(outcome)
         return outcome
@@ -459,7 +461,7 @@ class Changer:
                         on_progress(text)
         finally:
             result = build_result(prepared.compiled, outcome, statuses)
-            if goals:
+            if goals or outcome.waited:
                 self._close(prepared, result)
         if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and (goals or not prepared.compiled.writes):
             await record_result(self.engine, outcome, succeeded=result.ok)

@@ -61,10 +61,11 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     """
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
+        # Without an error of the engine, it was a dependency that stopped the remaining requests.
+        failed = outcome.state is OutcomeState.REFUSED and outcome.waited and outcome.error is None
+        status = ChangeStatus.FAILING if failed else ChangeStatus(outcome.state.value)
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
-        return ChangeResult(
-            ChangeStatus(outcome.state.value), message, outcome, hint=_with_way_back(outcome.hint, compiled, outcome)
-        )
+        return ChangeResult(status, message, outcome, outcome.waited, _with_way_back(outcome.hint, compiled, outcome))
     bad = next((status for status in statuses if status.progress in _BAD), None)
     seconds = outcome.waited + max((status.duration for status in statuses), default=0.0)
     if bad is not None:

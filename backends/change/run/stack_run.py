@@ -6,20 +6,26 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
-from backends.change.deploy.requests import WAIT_TIMEOUT
+from backends.change.deploy.requests import WAIT_TIMEOUT, ComposeDeploy, StackRollback
+from backends.change.line import parse_line
+from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.unfinished import InUse, Operation, abandoned
 from backends.change.run.watch import Goal, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.change.spec import nested
 from backends.change.stack import history
 from backends.change.stack.lock import StackLock
+from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import RevisionStatus, read_revisions
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Lookup
 from backends.cluster_api import Cluster
 from backends.errors import ApiError, BackendError, NotFound
+from backends.model import Snapshot
 from backends.state.feed.clock import Clock
 from backends.state.wording import duration, listing
 
@@ -160,6 +166,18 @@ class StackRun:
                 except BackendError as error:
                     warnings.append(f"The old {step.effects[0].kind} {step.effects[0].name} was not removed: {error}")
         return replace(outcome, warnings=tuple(warnings), revision=revision)
+
+
+def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot) -> None:
+    """Forgets the interrupted deploys and rollbacks of a stack that ``request`` has now replaced or removed."""
+    if not isinstance(request, StackDeploy | StackRollback | StackRemove):
+        return
+    for record in abandoned(folder)[0]:
+        earlier = parse_line(record.steps[0].line)
+        is_of_stack = isinstance(earlier, ComposeDeploy | StackRollback) and earlier.name in request.subjects
+        if is_of_stack and record.belongs_to(snapshot) and len({step.line for step in record.steps}) == 1:
+            with contextlib.suppress(InUse), Operation(record, folder, resumes=record) as operation:
+                operation.discard()
 
 
 async def record_result(engine: Lookup, outcome: Outcome, *, succeeded: bool) -> None:

@@ -8,7 +8,7 @@ from backends.change.effects import Action
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, RequestSequence, SingleTargetRequest
-from backends.change.service.changes import changed_values, changes, path_label, reordered_values
+from backends.change.service.changes import changed_values, changes, reordered_values
 from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
 from backends.change.service.plan import task_count
@@ -35,11 +35,11 @@ def summary(title: str, request: SingleTargetRequest, snapshot: Snapshot, compil
     """Describes what a command does to each service of a stack. ``idle`` is the result if it changes none."""
     stack = compiled.stack or StackChange(request.name)
     outcomes = tuple(_outcomes(request, snapshot, compiled))
-    undone = {service.id for service in snapshot.services.values() if service.is_rolled_back}
+    undone = {service.name for service in snapshot.services.values() if service.is_rolled_back}
     lost = [
-        f"{path_label(path)} of {t.name}{' (rolled back)' * (t.id in undone)}"
-        for t in compiled.targets
-        for path in sorted(t.manual_changes)
+        f"{label} of {outcome.name}{' (rolled back)' * (outcome.name in undone)}"
+        for outcome in outcomes
+        for label in sorted(value.label for value in outcome.values if value.manually_changed)
     ]
     drift = f"Overwrites {plural(len(lost), 'value')} that changed in the swarm since the last deploy: {listing(lost)}."
     cautions = [*stack.cautions, *([drift] if lost else [])]
@@ -56,12 +56,8 @@ def summary(title: str, request: SingleTargetRequest, snapshot: Snapshot, compil
     facts += [("waits", f"{'; '.join(waits)}; a failure stops there")] if waits else []
     facts += stack.facts
     if request.options.flag("rollback-on-failure"):
-        facts.append(
-            (
-                "on failure",
-                f"rolls back to revision {stack.undo}" if stack.undo else "stops; there is no revision to roll back to",
-            )
-        )
+        then = f"rolls back to revision {stack.undo}" if stack.undo else "stops; there is no revision to roll back to"
+        facts.append(("on failure", then))
     counts = {fate: [outcome for outcome in outcomes if outcome.action is fate] for fate in DeployAction}
     if not compiled.writes:
         return PlanSummary(
@@ -135,9 +131,7 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     )
     if service is not None and service.is_job:
         summary = f"runs again: {summary}"
-    return ServiceChange(
-        target.name, DeployAction.CHANGED, summary, counts.total() - counts[Action.START], tuple(values)
-    )
+    return ServiceChange(target.name, DeployAction.CHANGED, summary, counts.total() - counts[Action.START], values)
 
 
 def _name(step: ApiCall) -> str:

@@ -9,9 +9,11 @@ import json
 
 import pytest
 
+from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.stack import history, lock
 from backends.change.stack.lock import LockUnavailable, StackLock
 from backends.change.stack.revisions import object_name, revision_of
+from tests.contract.test_recover import Interruption
 from tests.unit.change.deploy.support import DEPLOY, needs_compose
 
 pytestmark = needs_compose
@@ -69,7 +71,7 @@ async def test_a_failed_dependency_stops_the_deploy_and_rolls_it_back(shop):
     await shop.do()
     shop.write({"db": BROKEN, "web": web | {"image": "httpd"}})
     result = await shop.apply(await shop.plan(f"{DEPLOY} --rollback-on-failure"))
-    assert not result.ok
+    assert result.status == "failing"
     assert "Stopped there; not changed: s_web. s rolled back to revision 1" in result.text
     assert await shop.history() == [
         (1, "deployed", "deploy"),
@@ -174,3 +176,14 @@ def test_config_names_fit_and_differ():
     names = {object_name(stack, "revision-123456") for stack in ("a" * 62 + "b", "a" * 63, "a b", "a-b")}
     assert len(names) == 4
     assert max(map(len, names)) <= 65
+
+
+async def test_an_interrupted_deploy_is_a_failed_revision_and_a_rollback_supersedes_it(shop, monkeypatch):
+    shop.write({"a": {}, "b": {}})
+    await shop.send()
+    shop.write({"a": {"image": "httpd"}, "b": {"image": "httpd"}})
+    prepared, folder = await shop.plan(), folder_of(shop.harness.changer.journal)
+    await Interruption(shop.harness, monkeypatch, 2, arrives=False).kill(shop.apply(prepared))
+    assert ((await shop.history())[-1], len(abandoned(folder)[0])) == ((2, "failed", "deploy"), 1)
+    await shop.send("dnet-tui rollback s")
+    assert (image(shop, "a"), abandoned(folder)[0]) == ("nginx", [])
