@@ -175,7 +175,8 @@ def service_health(
         return _job(base, service, tasks, waiting)
     if service.is_stopped:
         before = service.labels[STOPPED_LABEL]
-        reason = "stopped with its stack" + (f", from {before} to 0 replicas" if before.isdecimal() else "")
+        counted = before.isdecimal() and len(before) < 10
+        reason = "its stack was stopped" + (f"; starts again with {plural(int(before), 'replica')}" if counted else "")
         reason += f"; {running} still running" if running else ""
         return ServiceHealth("stopped", running, 0, reason, slots=slots)
     if wanted == 0:

@@ -39,7 +39,6 @@ WHOLE_STACK: tuple[ActionSpec, ...] = (
     _action(
         id="stack.stop",
         title="stop, start",
-        short="stop",
         help="Stops the stack's services; if any is stopped, starts them with their old replica counts.",
         keys=("s",),
         footer=2,
@@ -52,7 +51,7 @@ WHOLE_STACK: tuple[ActionSpec, ...] = (
         title="restart",
         help="Restarts the stack's services in dependency order.",
         keys=("r",),
-        footer=5,
+        footer=4,
         changes=True,
         when=_has_services,
         run=ChangeHandler(partial(_lines, verb="restart")),

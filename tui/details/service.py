@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Key, Mode, Service, Snapshot, Task
+from backends.model.base import STOPPED_CONSTRAINT
 from backends.quoting import command_line, join
 from backends.redaction import redacted_arguments
 from backends.state.evaluation import listed_tasks, services_health
@@ -243,9 +244,10 @@ def _settings(sheet: Sheet, service: Service) -> None:
     s = service
     sheet.head("Configuration")
     eligibility = placement(s, sheet.ctx.snapshot)
-    where = ", ".join((*s.constraints, *(f"spread over {p}" for p in s.preferences))) or "any node"
+    constraints = [text for text in s.constraints if text != STOPPED_CONSTRAINT]
+    where = ", ".join((*constraints, *(f"spread over {p}" for p in s.preferences))) or "any node"
     matches = f"matches {len(eligibility.fitting)} of {len(eligibility.nodes)}" if eligibility.nodes else ""
-    sheet.fact("placement", spaced(where, (matches, "muted")))
+    sheet.fact("placement", spaced(where, ("" if s.is_stopped else matches, "muted")))
     if s.max_per_node:
         sheet.fact("per node", f"at most {s.max_per_node}")
     sheet.fact("platforms", ", ".join(s.platforms) if sheet.full else "")

@@ -94,8 +94,12 @@ def _short(name: str, stack: str) -> str:
     return name.removeprefix(f"{stack}_")
 
 
+def _replicas(h: ServiceHealth) -> str:
+    return f"{h.wanted}/{h.wanted}" if h.state == "complete" else h.replicas
+
+
 def _service_row(service: Service, h: ServiceHealth | None, stack: str) -> tuple[Line | str, ...]:
-    replicas, status = (h.replicas, health_state(h.state)) if h is not None else ("", ())
+    replicas, status = (_replicas(h), health_state(h.state)) if h is not None else ("", ())
     return (_short(service.name, stack), replicas, status, muted(short_image(service.image)))
 
 
@@ -146,7 +150,7 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     health = services_health(ctx.snapshot, ctx.now)
     services = stack_services(stack, ctx.snapshot)
     names = [
-        line(_short(s.name, stack.name), (f" {health[s.id].replicas}", "muted")) for s in services if s.id in health
+        line(_short(s.name, stack.name), (f" {_replicas(health[s.id])}", "muted")) for s in services if s.id in health
     ]
     bad = [health[s.id] for s in services if s.id in health and health[s.id].severity in ("err", "warn")]
     networks = [ctx.snapshot.networks[i].name for i in stack.networks if i in ctx.snapshot.networks]

@@ -95,8 +95,8 @@ STACKS: TableSpec[Stack] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE}),
     columns=(
-        name_column("name", "NAME", 20, lambda r, ctx: r.name),
-        Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S"),
+        name_column("name", "NAME", 20, lambda r, ctx: r.name, narrow=16),
+        Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S", narrow=25),
         Column(
             "revision",
             "REVISION",
@@ -104,7 +104,7 @@ STACKS: TableSpec[Stack] = TableSpec(
             lambda r, ctx: revision_cell(current_revision(r, ctx)),
             _revision_order,
             keep=True,
-            narrow=13,
+            narrow=19,
         ),
         count_column(
             "services", "SERVICES", 8, lambda r, ctx: len(stack_services(r, ctx.snapshot)), drop_order=3, sort_key="C"

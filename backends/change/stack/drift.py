@@ -6,17 +6,10 @@ from dataclasses import dataclass
 
 from backends.change.plan_summary import ServiceChange
 from backends.change.spec import nested
-from backends.change.stack.revisions import (
-    Revision,
-    RevisionStatus,
-    StackState,
-    differences,
-    list_objects,
-    read_revisions,
-)
+from backends.change.stack.revisions import Revision, RevisionStatus, StackState, differences, read_stack
 from backends.change.steps import Lookup
 from backends.errors import BackendError
-from backends.model import STACK_LABEL, Snapshot
+from backends.model import Snapshot
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,8 +47,7 @@ async def read_drift(
     """Reads a stack's services and, unless they are given, its revisions. A failure is returned as ``problem``."""
     networks = [{"Id": network.id, "Name": network.name} for network in snapshot.networks.values()]
     try:
-        revisions = await read_revisions(engine, stack) if revisions is None else revisions
-        services = await list_objects(engine, "services", f"{STACK_LABEL}={stack}")
+        state = await read_stack(engine, stack, revisions, networks)
     except BackendError as error:
         return StackDrift(StackState(stack, (), {}, ()), problem=str(error))
-    return drift_of(StackState(stack, revisions, {item["Spec"]["Name"]: item for item in services}, networks))
+    return drift_of(state)

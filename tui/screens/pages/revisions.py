@@ -10,14 +10,16 @@ from textual.geometry import Region
 from backends.model import Kind
 from backends.quoting import command_line
 from tui.bridge import Frame
+from tui.details.sheet import spaced
 from tui.frame.layout import Layout, list_areas
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.panes import regions_of
 from tui.tables.stack.revisions import RevisionRow, revisions_table
+from tui.text import hints
 from tui.text.fit import wrapped
-from tui.text.span import BLANK
+from tui.text.span import BLANK, Line
 
 if TYPE_CHECKING:
     from backends.change.plan_summary import ServiceChange
@@ -68,6 +70,10 @@ class RevisionsPage(ListPage):
         if self._drift is not None and self._drift.problem and not self._rows and not self.table.notice:
             text = f"The revisions cannot be read: {self._drift.problem}"
             self.table.set_state(notice=(BLANK, *wrapped(text, max(20, self.size.width - 4))))
+
+    def _detail_keys(self) -> Line:
+        compare = hints.keys((self.ui.keymap.key("mark.row"), "mark two to compare")) if self._rows[1:] else ()
+        return spaced(compare, super()._detail_keys(), gap=2)
 
     def _load(self, location: Location, ctx: RenderContext) -> None:
         name = location.scope[-1].id

@@ -10,6 +10,7 @@ from msgspec import Struct
 from backends.model import Key, Kind
 from backends.quoting import command_line
 from backends.redaction import redacted_text
+from tui.details.describe import MAX_TEXT_WIDTH
 from tui.details.revisions import add_changes, status_line, summary
 from tui.details.sheet import Sheet
 from tui.render import Detail, RenderContext
@@ -104,8 +105,7 @@ def revisions_table(
         order=("revision",),
         filters={"status": lambda r, ctx: r.revision.status, "user": lambda r, ctx: r.revision.data.user},
         fault=lambda r, ctx: not r.revision.is_usable,
-        detail=lambda row, ctx, cells: _detail(row, marked(), compare, Sheet(ctx, cells)),
-        note=lambda ctx, _: f"({ctx.hint('space')} marks two to compare)" if rows()[1:] and not marked() else "",
+        detail=lambda row, ctx, cells: _detail(row, marked(), compare, Sheet(ctx, min(cells, MAX_TEXT_WIDTH))),
         empty=("This stack has no revisions.", "dnet-tui records one with each deploy; the docker CLI does not."),
         needs=frozenset({Kind.SERVICE, Kind.CONFIG}),
     )

@@ -25,7 +25,7 @@ Results = Callable[[Service], "ImageComparison | None"]
 NEWER = "newer digest available"
 #: For each verdict, in sort order: the state whose symbol and colour it has, and its explanation.
 _VERDICTS = {
-    NEWER: ("stale", "The tag now points to another image than the one that the service runs."),
+    NEWER: ("stale", "The tag now points to a different image."),
     "unknown": ("unknown", ""),
     "checking": ("updating", ""),
     "up to date": ("healthy", "The service runs the image that the tag points to."),
@@ -72,7 +72,7 @@ def updates_table(results: Results) -> TableSpec[Service]:
 
     def note(ctx: RenderContext, location: Location) -> str:
         newer = sum(word(service, ctx) == NEWER for service in services_of(ctx.snapshot, location))
-        return f"({newer} with a newer digest)" if newer else ""
+        return f"services, {newer} with a newer digest" if newer else ""
 
     return TableSpec(
         id="updates",
