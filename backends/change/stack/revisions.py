@@ -23,7 +23,7 @@ from backends.change.service.changes import FieldChange, changed_values, changes
 from backends.change.service.defaults import normalized
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.stopping import started
-from backends.change.steps import Lookup, filters, query
+from backends.change.steps import Lookup, filters, inspect, query
 from backends.model import REVISION_LABEL, STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
 from backends.wire import rfc3339
@@ -231,9 +231,15 @@ async def read_revisions(engine: Lookup, stack: str) -> tuple[Revision, ...]:
     return tuple(sorted(filter(None, map(revision_of, configs)), key=lambda revision: revision.number))
 
 
-async def read_stack(engine: Lookup, stack: str, revisions: tuple[Revision, ...] | None = None) -> StackState:
-    """Reads a stack's services and, unless they are given, its revisions. Raises ``BackendError``."""
+async def read_stack(
+    engine: Lookup, stack: str, revisions: tuple[Revision, ...] | None = None, networks: Sequence[Spec] | None = None
+) -> StackState:
+    """Reads a stack's services and, unless they are given, its revisions and all networks. Raises ``BackendError``."""
     revisions = await read_revisions(engine, stack) if revisions is None else revisions
     services = await list_objects(engine, "services", f"{STACK_LABEL}={stack}")
-    networks = await list_objects(engine, "networks")
+    networks = await list_objects(engine, "networks") if networks is None else [*networks]
+    # A predefined network, such as host, has a second ID in the swarm. Specs use that one, but no list shows it.
+    used = {each["Target"] for item in services for each in nested(item, "Spec", "TaskTemplate", "Networks") or ()}
+    for id in sorted(used - {network[key] for network in networks for key in ("Id", "Name")}):
+        networks += filter(None, [await inspect(engine, "networks", id)])
     return StackState(stack, revisions, {item["Spec"]["Name"]: item for item in services}, networks)
