@@ -38,6 +38,7 @@ from backends.change.run.unfinished import (
     folder_of,
 )
 from backends.change.spec import Spec, nested
+from backends.change.stack.lock import remove_dead_locks
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import inspect
 from backends.errors import BackendError
@@ -373,6 +374,8 @@ class RecoveryPlan(AtomicBatch):
         change, started = recovery.unfinished, self.changer.clock.monotonic()
         try:
             with Operation(change.record, folder_of(self.changer.journal), resumes=change.stored) as operation:
+                if recovery.undo:  # its docker commands take no lock, so none of them would replace a stale one
+                    await remove_dead_locks(self.changer.engine)
                 failures = await self._send_all(operation, recovery, on_progress, on_accepted)
                 if not failures:
                     operation.discard()

@@ -15,7 +15,7 @@ from uuid import uuid4
 
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.history import operator
-from backends.change.stack.revisions import object_name
+from backends.change.stack.revisions import list_objects, object_name
 from backends.change.steps import Lookup, inspect, query, segment
 from backends.errors import BackendError, Conflict, NotFound
 from backends.model import LOCK_LABEL
@@ -55,6 +55,14 @@ def _holder_has_ended(labels: Spec) -> bool:
     except OSError as error:
         return isinstance(error, ProcessLookupError)
     return False
+
+
+async def remove_dead_locks(engine: Lookup) -> None:
+    """Removes the locks whose processes have ended on this machine. If that fails, they are left to expire."""
+    with contextlib.suppress(BackendError):
+        for config in await list_objects(engine, "configs", LOCK_LABEL):
+            if _holder_has_ended(as_object(nested(config, "Spec", "Labels"))):
+                await engine.call("DELETE", f"/configs/{segment(config['ID'])}")
 
 
 class StackLock:
