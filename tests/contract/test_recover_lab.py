@@ -11,11 +11,12 @@ import re
 import signal
 import sys
 import tempfile
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
 
+from backends.change.stack.revisions import revision_of
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 
@@ -99,6 +100,22 @@ class Deploy:
         return self.lab.manager.docker("service", "ls", "-f", "name=half_", "--format", "{{.Name}}").split()
 
     @property
+    def _configs(self) -> list[dict]:
+        listed = self.lab.manager.api("GET", "/configs")
+        return [config for config in listed if config["Spec"]["Name"].startswith("dnet-tui.half.")]
+
+    @property
+    def lock(self) -> str:
+        """The ID of the stack's lock; empty if there is none."""
+        return next((config["ID"] for config in self._configs if config["Spec"]["Name"].endswith(".lock")), "")
+
+    @property
+    def revisions(self) -> list[tuple[str, list[str]]]:
+        """The status and the services of each revision, oldest first."""
+        revisions = sorted(filter(None, map(revision_of, self._configs)), key=lambda revision: revision.number)
+        return [(revision.status, sorted(revision.data.services)) for revision in revisions]
+
+    @property
     def records(self) -> list[Path]:
         return list((self.folder / "dnet-tui" / "unfinished").glob("*.json"))
 
@@ -127,6 +144,8 @@ async def test_deploy_finishes_after_hangup(deploy: Deploy) -> None:
     deploy.release.set()
     assert await asyncio.wait_for(process.wait(), 90) in (128 + signal.SIGHUP, 128 + signal.SIGTERM)
     assert deploy.services == ["half_a", "half_b", "half_c"]
+    assert [services for _, services in deploy.revisions] == [deploy.services]
+    assert not deploy.lock
     assert not deploy.records
 
 
@@ -145,6 +164,50 @@ async def test_killed_deploy_is_finished_or_undone(deploy: Deploy, action: str, 
     assert code == 0, output
     assert deploy.services == services
     assert ("half_default" in deploy.lab.manager.docker("network", "ls")) is bool(services)
+    assert deploy.revisions[-1:] == [("deployed", services)] * bool(services)
+    assert not deploy.lock
+    assert not deploy.records
+
+
+async def _until(condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():
+            await asyncio.sleep(0.1)
+
+
+async def test_deploy_killed_while_it_waits_for_a_dependency_is_finished(deploy: Deploy) -> None:
+    # GIVEN a deploy that is killed while it holds the lock and waits for the database to become healthy
+    manager, quick = deploy.lab.manager, {"update_config": {"monitor": "1ms"}}
+    db = {
+        "image": BOX,
+        "healthcheck": {"test": ["CMD", "test", "-e", "/healthy"], "interval": "500ms", "retries": 1000},
+        "deploy": quick | {"placement": {"constraints": [f"node.hostname=={manager.name}"]}},
+    }
+    web = {"image": BOX, "depends_on": {"db": {"condition": "service_healthy"}}, "secrets": ["key"], "deploy": quick}
+    file = {"name": "half", "services": {"db": db, "web": web}, "secrets": {"key": {"file": "key"}}}
+    file["networks"] = {"default": {"name": "bridge", "external": True}}  # an overlay network would outlast the test
+    (deploy.folder / "compose.yaml").write_text(json.dumps(file))
+    (deploy.folder / "key").write_text("hush")
+    deploy.release.set()
+    line = "deploy --yes --resolve-image never"
+    process = await deploy.start(*line.split(), output=asyncio.subprocess.DEVNULL, cwd=deploy.folder)
+    await _until(lambda: process.returncode is not None or manager.docker("ps", "-qf", "name=half_db").strip())
+    process.kill()
+    await process.wait()
+    abandoned = deploy.lock
+    assert (deploy.services, bool(abandoned)) == (["half_db"], True)
+    # WHEN it is finished THEN that takes over the lock without waiting for its expiry, and waits for the database too
+    recovery = asyncio.create_task(deploy.run("recover", "finish", "--yes"))
+    await _until(lambda: recovery.done() or deploy.lock not in ("", abandoned))
+    await asyncio.sleep(0.5)
+    assert not recovery.done(), recovery.result()
+    assert deploy.services == ["half_db"]
+    manager.docker("exec", manager.docker("ps", "-qf", "name=half_db").strip(), "touch", "/healthy")
+    code, output = await recovery
+    assert code == 0, output
+    assert deploy.services == ["half_db", "half_web"]
+    assert deploy.revisions[-1] == ("deployed", deploy.services)
+    assert not deploy.lock
     assert not deploy.records
 
 
@@ -165,9 +228,7 @@ async def test_create_that_arrived_after_the_kill_is_recognised(deploy: Deploy) 
     process.kill()
     await process.wait()
     deploy.release.set()
-    async with asyncio.timeout(60):
-        while "half_b" not in deploy.services:
-            await asyncio.sleep(0.05)
+    await _until(lambda: "half_b" in deploy.services)
     deploy.lab.manager.docker("service", "create", "-d", "--no-resolve-image", "--replicas=0", "--name=half_c", BOX)
     try:
         code, output = await deploy.run("recover", "undo", "--yes")

@@ -24,6 +24,7 @@ from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.stack.export import compose_file
+from backends.change.stack.revisions import read_revisions
 from backends.change.steps import Recorder
 from backends.model import Kind
 from tests.fake import FakeServer
@@ -119,11 +120,19 @@ async def test_deploy_change_and_remove_a_stack(tmp_path: Path) -> None:
         less = FILE.replace('  cache: {image: "valkey:8", networks: [front]}\n', "").replace("1.27", "1.28")
         assert not (await project.planned(text=less)).changes
         assert _actions(await project.planned("--prune"))["neu_cache"] is DeployAction.REMOVED
+        # THEN each deploy has a revision, and so has the state after the change by hand
+        revisions = await read_revisions(project.changer.engine, "neu")
+        assert [each.data.action for each in revisions] == [
+            "docker stack deploy",
+            "changed by hand",
+            "docker stack deploy",
+        ]
         # WHEN the stack is removed, THEN all of it goes
         await project.done(await project.planned(line="docker stack rm neu"))
         world = project.server.world
         left = [*world.services.values(), *world.secrets.values()]
         assert not [item for item in left if item["Spec"]["Name"].startswith("neu_")]
+        assert not [item for item in world.configs.values() if item["Spec"]["Name"].startswith("dnet-tui.neu.")]
         assert not [item for item in world.networks.values() if item["Name"].startswith("neu_")]
 
 
