@@ -1,4 +1,7 @@
-"""``python -m tests.differential COUNT [SEED]``: that many random commands on a lab of its own (root)."""
+"""``python -m tests.differential COUNT [SEED [stacks]]``: that many random commands on a lab of its own (root).
+
+With ``stacks``, most of them act on a whole stack.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.differential.commands import Commands
+from tests.differential.commands import STACK_WEIGHTS, WEIGHTS, Commands
 from tests.differential.trial import own_lab
 
 
@@ -25,10 +28,10 @@ def save_evidence(effects, before, after):
     return file.name
 
 
-async def main(count, seed):
+async def main(count, seed, weights):
     async with own_lab(f"plans-{os.getpid()}", os.getpid()) as trial:
         with tempfile.TemporaryDirectory() as folder:
-            commands = Commands(trial.lab, seed, Path(folder))
+            commands = Commands(trial.lab, seed, Path(folder), weights)
             while trial.sent.total() - trial.endless < count:
                 node, line = commands.next(trial.state)
                 print(trial.sent.total(), node or "swarm", " ".join(line.split()), flush=True)
@@ -40,10 +43,12 @@ async def main(count, seed):
                 for label, texts in (("FINDING", trial.findings[known[0] :]), ("REFUSED", trial.refused[known[1] :])):
                     print(*(f"{label} {text}\n" for text in texts), end="", flush=True)
     print(", ".join(f"{verb} {times}" for verb, times in sorted(trial.sent.items())))
+    print(f"{trial.halted} commands stopped at a dependency; what they had sent was compared")
     print(f"{trial.endless} commands caused a rejection loop and were not compared")
     print(f"{trial.sent.total()} commands, {len(trial.refused)} refused by the engine, {len(trial.findings)} findings")
     return bool(trial.findings)
 
 
 if __name__ == "__main__":
-    sys.exit(asyncio.run(main(int(sys.argv[1]), int(sys.argv[2]) if sys.argv[2:] else 1)))
+    weights = {(): WEIGHTS, ("stacks",): STACK_WEIGHTS}[tuple(sys.argv[3:])]
+    sys.exit(asyncio.run(main(int(sys.argv[1]), int(sys.argv[2]) if sys.argv[2:] else 1, weights)))

@@ -1,4 +1,4 @@
-"""Random docker commands that suit the state of a lab."""
+"""Random docker and dnet-tui commands that suit the state of a lab."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ import json
 import random
 from pathlib import Path
 
+from backends.model import REVISION_LABEL, STACK_LABEL, STOPPED_LABEL
 from tests.differential.inventory import TASK_LABEL, Inventory
+from tests.differential.projects import LabProject
 from tests.lab.images import BOX, BOX_NEXT
 from tests.lab.lab import Lab
 
@@ -18,6 +20,8 @@ QUICK = "-d --no-resolve-image --restart-delay 1ms --stop-grace-period 1s"
 QUICK_ROLLOUT = "--update-monitor 1ms --rollback-monitor 1ms --update-parallelism 0 --rollback-parallelism 0"
 #: A reservation that fits no node.
 TOO_MUCH = "--reserve-memory 512t"
+#: A dependency may have no node to run on.
+_IMPATIENT = "--wait-timeout 6s"
 _CONSTRAINTS = (
     *("node.hostname==manager1", "node.hostname==worker1", "node.hostname!=worker2"),
     *("node.role==worker", "node.labels.zone==a", "node.labels.zone!=b"),
@@ -34,17 +38,19 @@ def add_database_image(lab: Lab):
 class Commands:
     """Each method with a weight in ``WEIGHTS`` returns (node, line), or ``None`` where the state has no use for it."""
 
-    def __init__(self, lab: Lab, seed: int, folder: Path):
+    def __init__(self, lab: Lab, seed: int, folder: Path, weights=None):
         self.lab, self.random, self.folder = lab, random.Random(seed), folder
+        self.weights = weights or WEIGHTS
         self.state = Inventory()
         self.number = 0
         self.stacks = {}
         """The services of each stack's last file."""
+        self.project = None
 
     def next(self, state: Inventory):
         self.state = state
         while True:
-            (name,) = self.random.choices(list(WEIGHTS), list(WEIGHTS.values()))
+            (name,) = self.random.choices(list(self.weights), list(self.weights.values()))
             if command := getattr(self, name)():
                 return command
 
@@ -182,8 +188,79 @@ class Commands:
             del services[name]
 
     def stack_rm(self):
-        stack = self.pick(self.stacks)
-        return stack and self.stacks.pop(stack) and ("", f"stack rm {stack}")
+        stack = self.deployed()
+        self.stacks.pop(stack, None)
+        return stack and ("", f"stack rm {stack}")
+
+    def deployed(self, label=STACK_LABEL):
+        """A stack that has a service with this label."""
+        labels = (service["Spec"]["Labels"] for service in self.state.services.values())
+        return self.pick(each[STACK_LABEL] for each in labels if label in each)
+
+    # dnet-tui's commands for a whole stack
+
+    def project_deploy(self):
+        if self.project is None:
+            services = {name: self._project_service(name) for name in ("db", "migrate", "web", "agent")}
+            self.project = LabProject(self.folder, "green", **services)
+        services = self.project.services
+        if "migrate" in services:
+            services["migrate"]["command"] = ["false" if self.random.random() < 0.15 else "true"]
+        for _ in range(self.random.randint(0, 3)):
+            self._edit_project(self.project)
+        for name, service in services.items():  # a mode cannot be updated, and a rollback may have changed it
+            for running in self.state.services.values():
+                if name != "migrate" and running["Spec"]["Name"] == f"green_{name}":
+                    service["deploy"]["mode"] = next(iter(running["Spec"]["Mode"])).lower()
+            if service["deploy"]["mode"].startswith("global"):
+                service["deploy"].pop("replicas", None)
+        options = self.some("--prune", "--prune", "--skip-checks", chance=0.5)
+        return "", self.project.deploy(f"{_IMPATIENT} {options}")
+
+    def _project_service(self, name):
+        if name == "migrate":
+            return {"image": BOX, "command": ["true"], "deploy": {"mode": "replicated-job"}}
+        mode = self.pick(("replicated", "global", "global" if name == "agent" else "replicated"))
+        files = {"db": {"secrets": ["key"]}, "web": {"configs": ["page"]}}.get(name, {})
+        return {"image": DATABASE if name == "db" else BOX, "deploy": {"mode": mode}, **files}
+
+    def _edit_project(self, project):
+        name, number = self.pick(("db", "migrate", "web", "agent")), str(self.random.randint(1, 3))
+        if name not in project.services:
+            project.services[name] = self._project_service(name)
+        elif (chance := self.random.random()) < 0.3:
+            project.contents[self.pick(project.contents)] = self.pick((number, self.name("content")))
+        elif chance < 0.5 and len(project.services) > 1:
+            del project.services[name]
+        else:
+            service = project.services[name]
+            constraints = self.random.choice(([], [self.pick(_CONSTRAINTS)]))
+            service |= self.random.choice(
+                (
+                    {"image": self.pick(IMAGES)},
+                    {"environment": {"A": number}},
+                    {"networks": [self.pick(("default", "bridge"))]},
+                    {"volumes": self.random.choice(([], ["/scratch"], ["kept:/data"]))},
+                    {"configs": self.random.choice(([], ["page"])), "secrets": self.random.choice(([], ["key"]))},
+                    {"deploy": service["deploy"] | {"replicas": self.random.randint(name == "migrate", 3)}},
+                    {"deploy": service["deploy"] | {"placement": {"constraints": constraints}}},
+                    {"deploy": service["deploy"] | {"labels": {"l": number}}},
+                )
+            )
+
+    def stack_rollback(self):
+        labels = (config["Spec"]["Labels"] for config in self.state.configs.values())
+        revision = self.pick((each[STACK_LABEL], each[REVISION_LABEL]) for each in labels if REVISION_LABEL in each)
+        return revision and (
+            "",
+            f"dnet-tui rollback -d {_IMPATIENT} {revision[0]} {self.some(revision[1], chance=0.8)}",
+        )
+
+    def stack_operate(self):
+        if (stack := self.deployed(STOPPED_LABEL)) and self.random.random() < 0.7:
+            return "", f"dnet-tui start -d {_IMPATIENT} {stack}"
+        stack, verb = self.deployed(), self.pick(("stop", "stop", "restart"))
+        return stack and ("", f"dnet-tui {verb} -d {_IMPATIENT} {stack}")
 
     # Nodes and the swarm
 
@@ -206,7 +283,7 @@ class Commands:
 
     def data(self):
         noun = self.pick(("secret", "config"))
-        if len(getattr(self.state, f"{noun}s")) >= 2:
+        if sum(STACK_LABEL not in each["Spec"]["Labels"] for each in getattr(self.state, f"{noun}s").values()) >= 2:
             return "", f"{noun} rm {self.named(f'{noun}s')}"
         (self.folder / "content").write_text("content")
         return "", f"{noun} create {self.name(noun)} {self.folder / 'content'}"
@@ -314,4 +391,10 @@ WEIGHTS = {
     **{"stack_deploy": 8, "stack_rm": 1, "node_update": 6, "swarm_update": 2, "data": 3},
     **{"container_run": 9, "container_act": 14, "task_container_act": 2},
     **{"network": 7, "volume": 4, "image": 5, "commit": 3, "prune": 6},
+    **{"project_deploy": 5, "stack_rollback": 3, "stack_operate": 4},
+}
+#: Mostly commands for a whole stack, with the changes by hand that they must cope with.
+STACK_WEIGHTS = {
+    **{"project_deploy": 12, "stack_rollback": 9, "stack_operate": 12, "stack_deploy": 3, "stack_rm": 0.3},
+    **{"service_update": 4, "service_scale": 1, "service_rollback": 1, "service_rm": 1, "node_update": 3},
 }

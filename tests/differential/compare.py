@@ -39,6 +39,14 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
     return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed, before))
 
 
+def not_sent(effect):
+    """What remains of an effect of a request that was never sent.
+
+    Its service must be left alone. The rest may happen, since the last request carries the side effects of all.
+    """
+    return [] if effect["kind"] == "service" else [effect | {"certain": False}]
+
+
 def warned_of_rejections(effects):
     return {effect["owner"] for effect in effects if effect["action"] in ("overcommit", "renew")}
 

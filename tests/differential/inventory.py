@@ -80,8 +80,8 @@ def _at_rest(task):
     state, desired = task["Status"]["State"], task["DesiredState"]
     if desired == "remove" or (desired == "shutdown" and state == "running"):
         return False
-    if state == "running" and task["Spec"].get("ContainerSpec", {}).get("Args") == ["true"]:
-        return False  # a one-shot task, about to complete
+    if state == "running" and task["Spec"].get("ContainerSpec", {}).get("Args") in (["true"], ["false"]):
+        return False  # a one-shot task, about to end
     if state == "pending":
         return desired == "shutdown" or bool(task["Status"].get("Err"))
     # A task that ends while it waits for its predecessor to stop gets a successor after that wait: up to a minute.

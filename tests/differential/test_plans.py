@@ -11,12 +11,14 @@ import pytest
 from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
 from backends.change.predict.summary import lost_volumes, warnings
+from backends.change.request import OWN_PROGRAM
 from backends.change.run.batch import prepare_all
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.verbs import NOUNS, verbs_of
 from tests.differential import inventory
 from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, TOO_MUCH, Commands
+from tests.differential.projects import LabProject
 from tests.differential.trial import own_lab
 from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
@@ -59,10 +61,12 @@ async def test_every_verb(trial, tmp_path):
     await _no_capacity(trial)
     await _overcommitted(trial, tmp_path)
     await _in_use(trial, tmp_path)
+    await _whole_stack(trial, tmp_path)
+    await _revisions(trial, tmp_path)
     await _objects(trial, tmp_path)
     await _pulls(trial)
     await _membership(trial)
-    declared = {verb.name for noun in NOUNS for verb in verbs_of(noun).values()}
+    declared = {verb.name for noun in (*NOUNS, OWN_PROGRAM) for verb in verbs_of(noun).values()}
     assert declared - set(trial.sent) == set(), trial.refused
 
 
@@ -254,6 +258,67 @@ async def _in_use(trial, folder):
     await trial.run("worker2", "rm -f debug")
     await trial.run("", "stack rm edge")
     assert "edge_default" not in trial.state.networks.values()
+
+
+def _names(plan, action, kind):
+    return sorted(each.name or each.owner for each in plan.effects if (each.action, each.kind) == (action, kind))
+
+
+async def _whole_stack(trial, folder):
+    # GIVEN a project in which a job waits for a healthy database, and the other services wait for the job
+    project = LabProject(
+        folder,
+        "shop",
+        db={"image": DATABASE, "secrets": ["key"], "healthcheck": {"test": ["CMD", "true"], "interval": "500ms"}},
+        migrate={"image": BOX, "command": ["true"], "deploy": {"mode": "replicated-job"}},
+        web={"image": BOX, "configs": ["page"]},
+        agent={"image": BOX, "deploy": {"mode": "global", "placement": {"constraints": ["node.role==worker"]}}},
+    )
+    await trial.run("", project.deploy())
+    # WHEN it is stopped and started THEN that includes the global service, but not the job
+    stopped = await trial.run("", "dnet-tui stop -d shop")
+    assert _names(stopped, "stop", "service") == ["shop_agent", "shop_db", "shop_web"]
+    started = await trial.run("", "dnet-tui start -d shop")
+    assert _names(started, "start", "task") == ["shop_agent", "shop_agent", "shop_db", "shop_web"]
+    assert len(_names(await trial.run("", "dnet-tui restart -d shop"), "replace", "task")) == 4
+    # WHEN the job fails THEN the pruning before it has happened, and the update after it has not
+    project.contents["page"], project.services["migrate"]["command"] = "second", ["false"]
+    del project.services["agent"]
+    await trial.run("", project.deploy("--prune"))
+    assert trial.halted == 1
+    # WHEN the pruned service comes back in another mode THEN a rollback must remove it and create it again
+    project.services["migrate"]["command"], project.services["agent"] = ["true"], {"image": BOX}
+    assert _names(await trial.run("", project.deploy()), "replace", "task") == ["shop_web.1"]
+    back = await trial.run("", "dnet-tui rollback -d shop 1")
+    assert _names(back, "remove", "service") == _names(back, "create", "service") == ["shop_agent"]
+    assert back.verdict is ConfirmationLevel.CONFIRM
+    assert (await trial.run("", "dnet-tui rollback -d shop 1")).effects == ()
+    await trial.run("", "stack rm shop")
+
+
+async def _revisions(trial, folder):
+    # GIVEN a stack whose config and secret have had a second version since revision 2
+    app = {"image": f"{ADDRESS}/app:1", "configs": ["page"], "secrets": ["key"], "deploy": {"replicas": 0}}
+    project = LabProject(folder, "old", app=app)
+    await trial.run("", project.deploy())
+    project.contents = dict.fromkeys(project.contents, "second")
+    await trial.run("", project.deploy())
+    # WHEN its tag moves THEN an update of its images records a revision, and otherwise it does nothing
+    with registry(trial.lab.manager) as push:
+        for text, revisions in (("first", 1), ("second", 1), ("second", 0)):
+            push("1", text)
+            assert len(_names(await trial.run("", "dnet-tui update-images -d old"), "create", "config")) == revisions
+    # WHEN it is changed by hand THEN a rollback records that state too
+    for _ in range(3):
+        trial.lab.manager.docker("service", "update", "-d", "--no-resolve-image", "--label-add", "by=hand", "old_app")
+        trial.state = inventory.take(trial.lab, trial.state)
+        assert len(_names(await trial.run("", "dnet-tui rollback -d old 2"), "create", "config")) == 2
+    # WHEN revision 11 is recorded THEN the first one goes, with the versions that only it needed
+    app["environment"] = {"A": "1"}
+    plan = await trial.run("", project.deploy())
+    assert _names(plan, "remove", "config") == ["dnet-tui.old.revision-1", "old_page"]
+    assert (_names(plan, "remove", "secret"), plan.verdict) == (["old_key"], ConfirmationLevel.DO)
+    await trial.run("", "stack rm old")
 
 
 async def _objects(trial, folder):

@@ -10,20 +10,21 @@ from dataclasses import replace
 
 from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
-from backends.change.request import Request
+from backends.change.request import OWN_PROGRAM, Request
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
+from backends.change.run.watch import interest_for
 from backends.change.verbs import verb_of
 from tests.differential import inventory
 from tests.differential.commands import add_database_image
-from tests.differential.compare import mismatches, rejection_loops, warned_of_rejections
+from tests.differential.compare import mismatches, not_sent, rejection_loops, warned_of_rejections
 from tests.lab import lab as labs
 from tests.lab.engine_api import EngineError, wait_for
 from tests.lab.images import BOX
 from tests.lab.spec import LabSpec
-from tests.lab.swarm import opened
+from tests.lab.swarm import CONTAINERS, opened
 
 #: Seconds without a change after which the swarm counts as settled; its task reaper runs every 0.25 s.
 QUIET = 0.4
@@ -43,6 +44,8 @@ class Trial:
         """Commands that the plan accepted and the engine did not."""
         self.endless = 0
         """Commands after which the swarm rejected tasks without end; they are not compared."""
+        self.halted = 0
+        """Commands that stopped at a dependency that failed or did not become ready."""
         self.effects = []
         """The last prediction."""
         self._warned = set()
@@ -52,7 +55,8 @@ class Trial:
         if line.startswith("!commit"):
             self._commit(node, *line.split()[1].split(":"))
             return None
-        request = parse_line(f"docker {line}")
+        command = line if line.startswith(OWN_PROGRAM) else f"docker {line}"
+        request = parse_line(command)
         assert isinstance(request, Request), (line, request)
         request = replace(request, node=node)
         changer = await Changer(self.cluster, Journal(None), "lab").for_request(request)
@@ -64,8 +68,18 @@ class Trial:
         effects = [effect for step in prepared.plan.requests for effect in step.get("effects", ())]
         self.effects = effects
         self._warned |= warned_of_rejections(effects)
-        outcome = await changer.submit(prepared, override=True)
+        outcome = await changer.submit(prepared, override=True, on_waiting=self._watch)
+        self.cluster.watch(CONTAINERS)
         done = outcome.state is OutcomeState.DONE
+        if "Stopped there" in outcome.message:
+            self.halted += 1
+            done, sent = True, prepared.compiled.writes[: len(outcome.done)]
+            self.effects = effects = [
+                each
+                for step in prepared.plan.steps
+                for effect in step.as_json().get("effects", ())
+                for each in ([effect] if step in sent or step in prepared.compiled.housekeeping else not_sent(effect))
+            ]
         if done:
             self.sent[verb_of(request).name] += 1
         else:
@@ -76,8 +90,11 @@ class Trial:
         last = None if line.startswith(("swarm", "node rm")) else self.state
         problems = await self.settle(effects, done, QUIET if quiet else 0.0, last)
         if problems:
-            self.findings.append("\n  ".join((f"{node or 'swarm'}: docker {line}", *problems)))
+            self.findings.append("\n  ".join((f"{node or 'swarm'}: {command}", *problems)))
         return prepared.plan
+
+    def _watch(self, outcome, goals):
+        self.cluster.watch(CONTAINERS.merged(interest_for(goals)))
 
     async def run_there(self, node, line):
         """Runs a command as a user on that machine does: it may be no node of the swarm."""
