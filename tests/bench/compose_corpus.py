@@ -82,7 +82,7 @@ def _deploy(command: list[str], folder: Path, stack: str, state: str) -> tuple[s
         deadline = time.monotonic() + 20
         while (left := set(_ids(kind)) - before[kind]) and time.monotonic() < deadline:
             _docker(kind, "rm", *left)
-    lines = (result.stderr or result.stdout).splitlines() or [f"exit code {result.returncode}"]
+    lines = (result.stderr.strip() or result.stdout.strip()).splitlines() or [f"exit code {result.returncode}"]
     start = max((index for index, line in enumerate(lines) if line.startswith(("dnet-tui: ", "failed"))), default=-1)
     return " ".join(" ".join(lines[start:][:2]).split()) if result.returncode else "", objects
 
