@@ -17,7 +17,7 @@ from backends.change.compose.discovery import choose_files, find_files
 from backends.change.compose.load_errors import compose_warnings, load_error
 from backends.change.compose.locator import KeyLocator
 from backends.change.compose.probe import ComposeProbe
-from backends.change.compose.project import Project
+from backends.change.compose.project import LoadedProject
 from backends.change.compose.references import (
     check_profiles,
     check_resources,
@@ -47,7 +47,7 @@ _COMPOSE_NAME = re.compile(r"[a-z0-9][a-z0-9_-]*")
 
 async def load_project(
     files: Sequence[str], env_files: Sequence[str], profiles: Sequence[str], name: str, env: CommandEnvironment
-) -> Project:
+) -> LoadedProject:
     """Each argument that is empty takes the default of ``docker compose``. Raises ``BadCommand``."""
     paths, folder, sources, uses = await asyncio.to_thread(_read, files, env_files, env)
     name = name or sources.scope.estimates.get("COMPOSE_PROJECT_NAME", "")
@@ -68,7 +68,7 @@ async def load_project(
     warnings += env_file_warnings(messages, sources, mask, folder)
     warnings += map(mask.text, compose_warnings(messages))
     environment = _content_variables(model, values, written)
-    return Project(
+    return LoadedProject(
         model["name"], folder, paths, model, written, environment, variables, tuple(notes), capped(warnings), inactive
     )
 

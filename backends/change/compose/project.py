@@ -11,7 +11,7 @@ from backends.change.plan_summary import FileNote, Variable
 
 
 @dataclass(frozen=True, slots=True)
-class Project:
+class LoadedProject:
     """A Compose project with its files merged and its variables interpolated."""
 
     name: str

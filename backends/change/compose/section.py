@@ -11,7 +11,7 @@ from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.compose.interpolation import estimated
 from backends.change.compose.no_effect import SERIOUS, explanation
 from backends.change.compose.nodes import KeyPath, text_of
-from backends.change.compose.project import Project
+from backends.change.compose.project import LoadedProject
 from backends.change.plan_summary import FileNote
 from backends.change.spec import Spec, as_object
 from backends.redaction import redacted_text
@@ -28,7 +28,9 @@ class TranslationLog:
 class ModelSection:
     """A mapping of the project's model, such as a service or its ``healthcheck``."""
 
-    def __init__(self, project: Project, log: TranslationLog, path: KeyPath, values: Mapping[str, Any] | None) -> None:
+    def __init__(
+        self, project: LoadedProject, log: TranslationLog, path: KeyPath, values: Mapping[str, Any] | None
+    ) -> None:
         self.project, self.path, self._log = project, path, log
         self.values = dict(values or {})
         """The keys that have not been taken yet."""

@@ -20,7 +20,7 @@ from backends.change.compose.cli_features import JOBS, StackFormat
 from backends.change.compose.dependencies import read_dependencies
 from backends.change.compose.interpolation import estimated
 from backends.change.compose.nodes import entries, text_of
-from backends.change.compose.project import Project, StackFile
+from backends.change.compose.project import LoadedProject, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
 from backends.change.plan_summary import FileNote
@@ -35,7 +35,7 @@ _NOT_LITERAL = re.compile(rb"""^[^#=\n]*=(?:["']|.*(?:\$|[ \t]#))""", re.MULTILI
 _NOT_YAML = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 
-def translate(project: Project, env: CommandEnvironment) -> StackFile:
+def translate(project: LoadedProject, env: CommandEnvironment) -> StackFile:
     """Raises ``BadCommand`` with every problem that would keep Swarm from running the project."""
     log, file_format = TranslationLog(), StackFormat(env)
     root = ModelSection(project, log, (), project.model)

@@ -12,7 +12,7 @@ from backends import folders
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.compose.load import load_project
-from backends.change.compose.project import Project
+from backends.change.compose.project import LoadedProject
 from backends.change.compose.translate import translate, without_dots
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.deploy.rotation import Rotation
@@ -83,7 +83,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     )
 
 
-def _located(project: Project, message: str, key: str = "") -> FlagError:
+def _located(project: LoadedProject, message: str, key: str = "") -> FlagError:
     """Converts an error message of the docker CLI or the engine to an error at its place in the user's files."""
     error = locate_cli_error(message, ())
     words = [word.strip('":,') for word in re.sub(r".*(secret|config) not found:", r"\1", error.message).split()]

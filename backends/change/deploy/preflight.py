@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from itertools import chain
 
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.deploy.probes import Need, NodeAnswers, RegistryAnswer, ask_nodes, ask_registry
+from backends.change.deploy.probes import Need, NodeResults, RegistryResult, query_nodes, query_registry
 from backends.change.diagnostic import Diagnostic, Severity, error, format_diagnostic, warning
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import checked_service
@@ -30,7 +30,7 @@ _PASSING = ("up", "availability", "plugins")
 
 
 @dataclass(frozen=True, slots=True)
-class _Candidate:
+class _PlannedService:
     """A service that the deploy creates or changes."""
 
     spec: Spec
@@ -64,30 +64,30 @@ class _Candidate:
 
 async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Returns the deploy with added warnings. Raises ``BadCommand`` with every reason why a service cannot run."""
-    candidates = _candidates(compiled, inspector.snapshot)
+    services = _planned_services(compiled, inspector.snapshot)
     resolves = compiled.request.options.text("resolve-image") != "never"
     needs: dict[str, set[Need]] = {}
-    for each in candidates:
+    for each in services:
         wanted = {Need("bind", source) for source in each.binds}
         wanted |= {Need("image", each.image)} if resolves and not each.is_resolved else set()
         for node in each.where.fitting if wanted else ():
             needs.setdefault(node.id, set()).update(wanted)
-    answers = await ask_nodes(needs, inspector)
-    # The registry has failed once, perhaps slowly. It is asked for the reason only if a node may have to pull.
+    results = await query_nodes(needs, inspector)
+    # The registry has failed once, perhaps slowly. It is queried for the reason only if a node may have to pull.
     images = sorted(
-        {n.name for id in needs for n in needs[id] if n.kind == "image" and not answers.get((id, n))},
+        {n.name for id in needs for n in needs[id] if n.kind == "image" and not results.get((id, n))},
     )
     sends_login = compiled.request.options.flag("with-registry-auth")
-    replies = await asyncio.gather(*(ask_registry(image, inspector.engine, sends_login) for image in images))
+    replies = await asyncio.gather(*(query_registry(image, inspector.engine, sends_login) for image in images))
     registry = dict(zip(images, replies, strict=True))
 
     errors: list[FlagError] = []
     warnings: list[str] = []
-    for each in candidates:
+    for each in services:
         name = each.service.name
         short = name.removeprefix(f"{nested(each.spec, 'Labels', STACK_LABEL)}_")
         for problem, keys in chain(
-            _values(each), _placement(each), _mounts(each, answers), _image(each, answers, registry)
+            _values(each), _placement(each), _mounts(each, results), _image(each, results, registry)
         ):
             position = compiled.stack.locate(name, *keys) if compiled.stack is not None else None
             found = FlagError(f"service {short}: {problem.message}", suggestion=problem.suggestion, file=position)
@@ -97,11 +97,11 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
                 warnings.append(format_diagnostic(found))
     if errors:
         raise BadCommand(*errors)
-    warnings += _unchecked(needs, answers, inspector.snapshot)
+    warnings += _unchecked(needs, results, inspector.snapshot)
     return replace(compiled, warnings=(*compiled.warnings, *warnings))
 
 
-def _candidates(compiled: Compiled, snapshot: Snapshot) -> list[_Candidate]:
+def _planned_services(compiled: Compiled, snapshot: Snapshot) -> list[_PlannedService]:
     """Returns the created and changed services, except those that are scaled to 0."""
     specs: list[tuple[Spec, Spec | None]] = [
         (as_object(step.body), None) for step in compiled.writes if step.path == "/services/create"
@@ -110,28 +110,28 @@ def _candidates(compiled: Compiled, snapshot: Snapshot) -> list[_Candidate]:
     # Other tasks come and go, and this deploy may stop some, so only a node's whole capacity is a certain limit.
     idle = Snapshot(nodes=snapshot.nodes)
     return [
-        _Candidate(spec, before, placement(checked_service(spec).service, idle))
+        _PlannedService(spec, before, placement(checked_service(spec).service, idle))
         for spec, before in specs
         if snapshot.nodes and nested(spec, "Mode", "Replicated", "Replicas") != 0
     ]
 
 
-def _values(candidate: _Candidate) -> Iterator[_Located]:
+def _values(planned: _PlannedService) -> Iterator[_Located]:
     """Yields the values that the engine stores, but with which no task starts."""
-    for index, mount in enumerate(candidate.mounts):
+    for index, mount in enumerate(planned.mounts):
         target = str(mount.get("Target", ""))
-        if not target.startswith(("/", "{{")) and all(node.os == "linux" for node in candidate.where.fitting):
+        if not target.startswith(("/", "{{")) and all(node.os == "linux" for node in planned.where.fitting):
             yield (
                 error(f"the mount target {target} is not an absolute path", suggestion="start it with /"),
                 ("volumes", index),
             )
-    for port in candidate.service.ports:
+    for port in planned.service.ports:
         if (number := max(port.published, port.target)) > 65535:
             yield error(f"{number} is not a port", suggestion="use 1 to 65535"), ("ports",)
 
 
-def _placement(candidate: _Candidate) -> Iterator[_Located]:
-    where, service = candidate.where, candidate.service
+def _placement(planned: _PlannedService) -> Iterator[_Located]:
+    where, service = planned.where, planned.service
     if where.fitting:
         return
     failures = [{t.name for t in v.tests if t.passed is False and t.name not in _PASSING} for v in where.nodes]
@@ -161,10 +161,10 @@ def _placement(candidate: _Candidate) -> Iterator[_Located]:
         yield error(message, suggestion=fix), ("deploy", "placement", "constraints")
 
 
-def _mounts(candidate: _Candidate, answers: NodeAnswers) -> Iterator[_Located]:
-    nodes = candidate.where.fitting
-    for source, index in candidate.binds.items():
-        if not (lacking := _lacking(Need("bind", source), nodes, answers)):
+def _mounts(planned: _PlannedService, results: NodeResults) -> Iterator[_Located]:
+    nodes = planned.where.fitting
+    for source, index in planned.binds.items():
+        if not (lacking := _lacking(Need("bind", source), nodes, results)):
             continue
         fix = f"create it there (for a directory: {command_line('mkdir -p', source)})"
         if len(lacking) == len(nodes):
@@ -175,25 +175,27 @@ def _mounts(candidate: _Candidate, answers: NodeAnswers) -> Iterator[_Located]:
             yield warning(message, suggestion=f"{fix}, or add a placement constraint"), ("volumes", index)
 
 
-def _image(candidate: _Candidate, answers: NodeAnswers, registry: Mapping[str, RegistryAnswer]) -> Iterator[_Located]:
-    image, nodes, name = candidate.image, candidate.where.fitting, short_image(candidate.image)
+def _image(
+    planned: _PlannedService, results: NodeResults, registry: Mapping[str, RegistryResult]
+) -> Iterator[_Located]:
+    image, nodes, name = planned.image, planned.where.fitting, short_image(planned.image)
     need, reply = Need("image", image), registry.get(image)
-    if reply in (None, RegistryAnswer.FOUND) or all(answers.get((node.id, need)) for node in nodes):
+    if reply in (None, RegistryResult.FOUND) or all(results.get((node.id, need)) for node in nodes):
         return
-    if reply is RegistryAnswer.NEEDS_LOGIN:
+    if reply is RegistryResult.NEEDS_LOGIN:
         message = f"{name} can be pulled only with your registry login, which this deploy does not send to the nodes"
         yield warning(message, suggestion="add --with-registry-auth"), ("image",)
         return
     cause, fix = {
-        RegistryAnswer.MISSING: (f"the registry has no image {name}", "correct the name or the tag, or push the image"),
-        RegistryAnswer.DENIED: (
+        RegistryResult.MISSING: (f"the registry has no image {name}", "correct the name or the tag, or push the image"),
+        RegistryResult.DENIED: (
             f"the registry denies access to {name}, or has no such repository",
             "correct the name, or run docker login and add --with-registry-auth",
         ),
     }.get(reply, (f"the registry of {name} cannot be reached", ""))
-    lacking = _lacking(need, nodes, answers)
+    lacking = _lacking(need, nodes, results)
     # An existing service may have stored credentials, which cannot be read.
-    is_certain = reply is RegistryAnswer.MISSING or (reply is RegistryAnswer.DENIED and candidate.before is None)
+    is_certain = reply is RegistryResult.MISSING or (reply is RegistryResult.DENIED and planned.before is None)
     if len(lacking) == len(nodes):
         report = error if is_certain else warning
         yield report(f"{cause}, and no node that may run it has the image", suggestion=fix), ("image",)
@@ -203,16 +205,16 @@ def _image(candidate: _Candidate, answers: NodeAnswers, registry: Mapping[str, R
         yield warning(f"{cause}, so it runs only on nodes that already have the image", suggestion=fix), ("image",)
 
 
-def _lacking(need: Need, nodes: Sequence[Node], answers: NodeAnswers) -> list[str]:
+def _lacking(need: Need, nodes: Sequence[Node], results: NodeResults) -> list[str]:
     """Returns the names of the nodes that are known not to have something."""
-    return [node.name for node in nodes if answers.get((node.id, need)) is False]
+    return [node.name for node in nodes if results.get((node.id, need)) is False]
 
 
-def _unchecked(needs: Mapping[str, set[Need]], answers: NodeAnswers, snapshot: Snapshot) -> Iterator[str]:
-    """Yields one warning for each group of nodes that gave no answer about the same things."""
+def _unchecked(needs: Mapping[str, set[Need]], results: NodeResults, snapshot: Snapshot) -> Iterator[str]:
+    """Yields one warning for each group of nodes that gave no result for the same things."""
     groups: dict[tuple[Need, ...], list[str]] = {}
     for id, wanted in needs.items():
-        if unknown := tuple(sorted(need for need in wanted if (id, need) not in answers)):
+        if unknown := tuple(sorted(need for need in wanted if (id, need) not in results)):
             groups.setdefault(unknown, []).append(snapshot.node_name(id))
     for unknown, names in groups.items():
         things = [f"image {short_image(n.name)}" if n.kind == "image" else f"bind source {n.name}" for n in unknown]

@@ -1,4 +1,4 @@
-"""Asks nodes whether they have a path or an image, and registries why an image cannot be pulled. Changes nothing."""
+"""Checks whether nodes have a path or an image, and why an image cannot be pulled. Changes nothing."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class Need(NamedTuple):
     name: str
 
 
-NodeAnswers = Mapping[tuple[str, Need], bool]
+NodeResults = Mapping[tuple[str, Need], bool]
 """Whether a node, given by its ID, has something. The entry is missing if the node did not say."""
 
 
-class RegistryAnswer(Enum):
+class RegistryResult(Enum):
     FOUND = auto()
     MISSING = auto()
     DENIED = auto()
@@ -46,27 +46,27 @@ class RegistryAnswer(Enum):
     UNKNOWN = auto()
 
 
-async def ask_nodes(needs: Mapping[str, Collection[Need]], inspector: Inspector) -> NodeAnswers:
-    """Asks all nodes at once, and returns the answers that arrive within ``NODE_TIMEOUT``."""
-    answers: dict[tuple[str, Need], bool] = {}
+async def query_nodes(needs: Mapping[str, Collection[Need]], inspector: Inspector) -> NodeResults:
+    """Queries all nodes at once, and returns the results that arrive within ``NODE_TIMEOUT``."""
+    results: dict[tuple[str, Need], bool] = {}
 
     async def work(node_id: str, pending: list[Need]) -> None:
         with suppress(BackendError):
             while pending:
                 need = pending.pop()
-                if (answer := await _has(node_id, need, inspector)) is not None:
-                    answers[node_id, need] = answer
+                if (result := await _has(node_id, need, inspector)) is not None:
+                    results[node_id, need] = result
 
     queues = {id: list(wanted) for id, wanted in needs.items()}
     with suppress(TimeoutError):
         # The margin lets the inspector note a silent node, so that the rest of the plan does not wait for it again.
         async with asyncio.timeout(NODE_TIMEOUT + 0.1):
             await asyncio.gather(*(work(id, queue) for id, queue in queues.items() for _ in range(_PER_NODE)))
-    return answers
+    return results
 
 
 async def _has(node_id: str, need: Need, inspector: Inspector) -> bool | None:
-    """Returns ``None`` if the engine's answer proves nothing. Raises ``BackendError`` if there is no answer."""
+    """Returns ``None`` if the engine's response proves nothing. Raises ``BackendError`` if there is no response."""
     try:
         if need.kind == "image":
             return await inspector.read(f"/images/{image_segments(need.name)}/json", node_id) is not None
@@ -82,29 +82,29 @@ async def _has(node_id: str, need: Need, inspector: Inspector) -> bool | None:
     return None
 
 
-async def ask_registry(image: str, engine: Lookup, sends_login: bool) -> RegistryAnswer:
-    """Asks the registry for an image as the nodes will: with the user's credentials only if the deploy sends them."""
-    answer = RegistryAnswer.DENIED if sends_login else await _lookup(image, engine, ANONYMOUS)
-    if answer is not RegistryAnswer.DENIED:
-        return answer
+async def query_registry(image: str, engine: Lookup, sends_login: bool) -> RegistryResult:
+    """Queries the registry for an image as the nodes will: with the user's credentials only if the deploy sends them."""
+    result = RegistryResult.DENIED if sends_login else await _lookup(image, engine, ANONYMOUS)
+    if result is not RegistryResult.DENIED:
+        return result
     try:
         async with asyncio.timeout(_REGISTRY_TIMEOUT):
             login = await asyncio.to_thread(registry_auth, image)
     except (BadCommand, TimeoutError):
-        return RegistryAnswer.UNKNOWN if sends_login else answer
+        return RegistryResult.UNKNOWN if sends_login else result
     if login == ANONYMOUS and not sends_login:
-        return answer
-    answer = await _lookup(image, engine, login)
-    return RegistryAnswer.NEEDS_LOGIN if answer is RegistryAnswer.FOUND and not sends_login else answer
+        return result
+    result = await _lookup(image, engine, login)
+    return RegistryResult.NEEDS_LOGIN if result is RegistryResult.FOUND and not sends_login else result
 
 
-async def _lookup(image: str, engine: Lookup, login: str) -> RegistryAnswer:
+async def _lookup(image: str, engine: Lookup, login: str) -> RegistryResult:
     path = f"/distribution/{image_segments(image)}/json"
     try:
         await engine.call("GET", path, headers={"X-Registry-Auth": login}, timeout=_REGISTRY_TIMEOUT)
     except BackendError as failure:
-        # The status does not tell: a proxy in front of the engine may answer 403 or 404 too.
+        # The status does not tell: a proxy in front of the engine may return 403 or 404 too.
         if isinstance(failure, ApiError) and _DENIED.search(failure.original):
-            return RegistryAnswer.DENIED
-        return RegistryAnswer.MISSING if _MISSING.search(failure.original) else RegistryAnswer.UNKNOWN
-    return RegistryAnswer.FOUND
+            return RegistryResult.DENIED
+        return RegistryResult.MISSING if _MISSING.search(failure.original) else RegistryResult.UNKNOWN
+    return RegistryResult.FOUND

@@ -12,7 +12,7 @@ from backends.change.request import SingleTargetRequest
 from backends.change.stack.requests import StackDeploy
 
 if TYPE_CHECKING:  # it loads the YAML library
-    from backends.change.compose.project import Project
+    from backends.change.compose.project import LoadedProject
 
 #: How long a service waits for its dependencies by default, in nanoseconds.
 WAIT_TIMEOUT = 30 * 60 * 10**9
@@ -67,7 +67,7 @@ class ComposeDeploy(StackDeploy):
     )
     name: str = ""
     """Empty for the name of the Compose project."""
-    project: Project | None = field(default=None, compare=False, repr=False)
+    project: LoadedProject | None = field(default=None, compare=False, repr=False)
     """The loaded files. It is set while the command is planned."""
 
     @property

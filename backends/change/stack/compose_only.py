@@ -143,4 +143,4 @@ def misread_features(file: ComposeFile) -> Iterator[str]:
         elif isinstance(node.value, str) and _NESTED_VARIABLE.search(node.value.replace("$$", "")):
             found.setdefault("does not expand a variable inside the default of another", node)
     for problem, node in found.items():
-        yield f"Line {node.start_mark.line + 1}: docker stack deploy {problem}."
+        yield f"Line {node.start_mark.line + 1}: the docker CLI {problem}."

@@ -26,7 +26,7 @@ from backends.state.wording import listing
 
 #: An assignment in an env file. A quoted value may span lines.
 _ASSIGNMENT = re.compile(
-    r"""^[ \t]*+(?:export[ \t]++)?(\w++)[ \t]*+[=:][ \t]*+("(?:\\.|[^"\\])*+"|'[^']*+'|[^\r\n]*+)""",
+    r"""^[ \t]*+(?:export[ \t]++)?(\w++)[ \t]*+[=:][ \t]*+("(?:\\.|[^"\\])*"|'[^']*+'|[^\r\n]*+)""",
     re.MULTILINE | re.DOTALL,
 )
 _USE = re.compile(r"\$\$|\$\{?([_a-zA-Z]\w*)")

@@ -27,8 +27,6 @@ from backends.wire import rfc3339
 _RENEW_INTERVAL, EXPIRY = 15.0, LOCK_EXPIRY
 _RELEASE_TIMEOUT = 5.0
 _USER, _PROCESS, _RENEWAL = (f"{LOCK_LABEL}.{name}" for name in ("user", "process", "renewal"))
-#: Tokens of the locks that this process holds.
-_held: set[str] = set()
 
 
 class LockUnavailable(BackendError):
@@ -49,7 +47,7 @@ def _holder_has_ended(labels: Spec) -> bool:
     if not table or table != _process_table() or not pid.isdecimal() or not 0 < int(pid) < 1 << 31:
         return False
     if int(pid) == os.getpid():
-        return token not in _held
+        return all(task.get_name() != token for task in asyncio.all_tasks())
     try:
         os.kill(int(pid), 0)
     except OSError as error:
@@ -76,7 +74,8 @@ class StackLock:
 
     async def acquire(self) -> None:
         """Raises ``LockUnavailable`` if the lock is in use, and ``BackendError`` for other failures."""
-        _held.add(self._token)
+        # Its name tells other changes in this process that this one is in use.
+        self._heartbeat = asyncio.create_task(self._keep_renewing(), name=self._token)
         for _ in range(3):
             self._renewed = time.time()
             try:
@@ -84,7 +83,6 @@ class StackLock:
             except Conflict:
                 await self._remove_if_abandoned()
             else:
-                self._heartbeat = asyncio.create_task(self._keep_renewing())
                 return
         raise LockUnavailable(f"Someone else is changing {self._stack}.", hint="Try again when that has finished.")
 
@@ -134,9 +132,9 @@ class StackLock:
 
     async def release(self) -> None:
         """Removes the lock. If the engine cannot be reached, the lock is left to expire."""
-        _held.discard(self._token)
         if self._heartbeat is not None:
             self._heartbeat.cancel()
             await asyncio.wait([self._heartbeat])
+        if self._id:
             with contextlib.suppress(BackendError):
                 await self._engine.call("DELETE", f"/configs/{segment(self._id)}", timeout=_RELEASE_TIMEOUT)

@@ -26,8 +26,8 @@ _CONSTRAINT_VALUE = re.compile(r"[\w:\s.*()?+\[\]\\^$|/-]+", re.ASCII)
 #: The size in bytes from which content is refused. Engines before Docker 23 refuse a config of 500 KiB too.
 _TOO_LARGE = {"secret": 500 << 10, "config": 1000 << 10}
 #: A Go template's action. Group 2 is empty if it is not closed.
-_ACTION = re.compile(r"""\{\{-?((?:"(?:\\.|[^"\\])*+"|`[^`]*+`|/\*.*?\*/|.)*?)(\}\}|\Z)""", re.DOTALL)
-_LITERAL = re.compile(r""""(?:\\.|[^"\\])*+"|`[^`]*+`|'[^']*+'|/\*.*?\*/""", re.DOTALL)
+_ACTION = re.compile(r"""\{\{-?((?:"(?:\\.|[^"\\])*"|`[^`]*+`|/\*.*?\*/|.)*?)(\}\}|\Z)""", re.DOTALL)
+_LITERAL = re.compile(r""""(?:\\.|[^"\\])*"|`[^`]*+`|'[^']*+'|/\*.*?\*/""", re.DOTALL)
 _TEMPLATE_WORD = re.compile(
     r"\.|\.Service(\.(ID|Name|Labels(\.(?P<label>\w+))?))?|\.Task(\.(ID|Name|Slot))?"
     r"|\.Node(\.(ID|Hostname|Platform(\.(OS|Architecture))?))?|[\d$].*"

@@ -39,7 +39,7 @@ async def test_changed_content_gets_a_version_and_old_content_gets_its_old_one(s
     assert ("rotates", "secret s_pw: new content, stored as s_pw_v2") in plan.facts
     assert [value.message for value in plan.services[0].values] == [
         "secret pw: s_pw → s_pw_v2.",
-        "config /page: s_page → s_page_v2.",
+        "config page: s_page → s_page_v2.",
     ]
     assert shop.mounted("web") == ["s_pw_v2", "s_page_v2"]
     write(shop, "one", "bye")
