@@ -11,7 +11,8 @@ import pytest
 from backends.change.run.overwritten import overwritten
 from backends.change.service.convergence import ConvergenceState, Watch, evaluate_convergence
 from backends.change.steps import SpecChange
-from backends.model import Kind, Mode, RestartPolicy, Snapshot, Task, UpdateStatus
+from backends.model import STOPPED_LABEL, Kind, Mode, RestartPolicy, Snapshot, Task, UpdateStatus
+from backends.model.base import STOPPED_CONSTRAINT
 from backends.rollouts.rollout import Phase, rollout
 from backends.state.service_health import ServiceHealth, service_health
 from tests.unit.change.world import NOW, by_id, task, world
@@ -189,3 +190,16 @@ def _spec(image: str, replicas: int = 1) -> dict[str, Any]:
 def test_only_a_later_write_of_the_same_value_overwrites(current: Any, previous: Any, lost: list[str]) -> None:
     target = SpecChange("service", "s-web", "web", 8, _spec("a:1"), _spec("a:2"))
     assert overwritten(target, {"Spec": current, "PreviousSpec": previous}) == lost
+
+
+@pytest.mark.parametrize(
+    ("state", "desired", "ended"),
+    [("running", "running", False), ("running", "shutdown", False), ("shutdown", "shutdown", True)],
+)
+def test_stopped_global_service_waits_only_for_its_tasks(state: str, desired: str, ended: bool) -> None:
+    stopped = {"labels": {STOPPED_LABEL: "global"}, "constraints": (STOPPED_CONSTRAINT,)}
+    snapshot = _world(
+        task("old", "s-web", 0, "mgr", state, desired_state=desired), mode=Mode.GLOBAL, replicas=None, **stopped
+    )
+    convergence = evaluate_convergence(Watch("s-web", old_tasks=frozenset({"old"}), started_before=0.0), snapshot)
+    assert (convergence.progress is ConvergenceState.CONVERGED, convergence.note) == (ended, "")
