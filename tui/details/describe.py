@@ -11,7 +11,7 @@ from tui.details.node import node_detail
 from tui.details.objects import get
 from tui.details.project import project_detail
 from tui.details.service import service_detail
-from tui.details.stack import stack_detail
+from tui.details.stack.stack import stack_detail
 from tui.details.storage import data_detail, image_detail, volume_detail
 from tui.details.task import task_detail
 from tui.render import Detail, RenderContext

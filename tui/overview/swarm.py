@@ -17,7 +17,7 @@ from tui.details.blocks import Block, flow
 from tui.details.load import cpu_line, memory_line, metric_line
 from tui.details.node import availability_line, node_order, node_state_line, role_line, running_on, tasks_known
 from tui.details.sheet import Sheet, one_row, spaced, tally
-from tui.details.stack import stack_services, stack_state_line, stack_tasks
+from tui.details.stack.stack import stack_services, stack_state_line, stack_tasks
 from tui.details.task import task_state
 from tui.locations import Location
 from tui.render import RenderContext

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from backends.model import STACK_LABEL, Changes, Key, Kind, Snapshot, Stack
 from backends.state.severity import rank, severity
-from tui.details.revisions import current_revision, revision_cell
-from tui.details.stack import (
+from tui.details.stack.revisions import current_revision, revision_cell
+from tui.details.stack.stack import (
     is_stopped,
     stack_detail,
     stack_services,

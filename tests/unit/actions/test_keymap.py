@@ -142,7 +142,7 @@ def test_unknown_key_resolves_to_none() -> None:
 @pytest.mark.parametrize(
     ("key", "view", "kind", "expected"),
     [
-        ("r", "rollouts", Kind.SERVICE, "restart: only in Services, Containers and Top"),
+        ("r", "rollouts", Kind.SERVICE, "restart: only in Services, Containers, Stacks and Top"),
         ("x", "volumes", Kind.VOLUME, "shell: only for nodes, services, tasks and containers"),
         ("y", "journal", None, "yaml: not for these rows"),
         ("S", "volumes", Kind.VOLUME, "S does not sort this list; press F1 to change the sort column"),

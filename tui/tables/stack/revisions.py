@@ -11,8 +11,8 @@ from backends.model import Key, Kind
 from backends.quoting import command_line
 from backends.redaction import redacted_text
 from tui.details.describe import MAX_TEXT_WIDTH
-from tui.details.revisions import add_changes, status_line, summary
 from tui.details.sheet import Sheet
+from tui.details.stack.revisions import add_changes, status_line, summary
 from tui.render import Detail, RenderContext
 from tui.tables.cells import age_column, text_column
 from tui.tables.spec import Column, TableSpec

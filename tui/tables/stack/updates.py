@@ -13,7 +13,7 @@ from tui.details.sheet import Sheet
 from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.tables.cells import image_column, name_column, text_column
-from tui.tables.spec import Column, TableSpec
+from tui.tables.spec import Column, TableSpec, affected_by
 from tui.text.span import Line
 from tui.text.symbols import state
 
@@ -80,6 +80,7 @@ def updates_table(results: Results) -> TableSpec[Service]:
         rows=services_of,
         subject=lambda _: None,
         depends=frozenset({Kind.SERVICE}),
+        affected=affected_by(frozenset({Kind.SERVICE})),
         columns=(
             name_column("name", "SERVICE", 20, _short_name, narrow=16),
             image_column(32, lambda r: r.image, keep=True, narrow=28),

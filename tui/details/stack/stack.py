@@ -13,8 +13,8 @@ from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
 from backends.state.wording import count_of, image_change, listing, short_image
 from tui.details.network.network import used_line
-from tui.details.revisions import add_drift, current_revision, drift_line, revision_line
 from tui.details.sheet import NONE, Sheet, one_row, spaced, tally
+from tui.details.stack.revisions import add_drift, current_revision, drift_line, revision_line
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago
 from tui.text.span import Line, line, muted

@@ -1,0 +1,1 @@
+"""Descriptions of a stack and its revisions."""
