@@ -3,10 +3,12 @@
 import asyncio
 import copy
 
+from backends.errors import BackendError
 from backends.fake.make.storage import add_config
 from backends.model import LOCK_LABEL, STOPPED_LABEL
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
+from tui.actions.changing import request_of
 
 
 def image_of(s, name):
@@ -121,3 +123,24 @@ async def test_readonly_shows_revisions_but_changes_nothing():
         await s.see("running → revision 5")
         await s.pilot.press("enter")
         await s.see("roll back: this session is read-only")
+
+
+async def test_a_failed_read_is_shown_and_repeated(monkeypatch):
+    async def fail(*_):
+        raise BackendError("The engine is busy.")
+
+    monkeypatch.setattr("tui.app.drift._RETRY", 0.1)
+    with monkeypatch.context() as broken:
+        broken.setattr("backends.change.stack.drift.read_stack", fail)
+        async with stage("stacks") as s:
+            await s.see("5 ? unknown")
+            await s.pilot.press("G", "ctrl+l")
+            await s.see("The revisions cannot be read: The engine is busy.")
+            broken.undo()
+            await s.see("running → revision 5")
+
+
+async def test_the_removal_of_a_stack_names_its_revisions():
+    async with stage("stacks") as s:
+        prepared = await s.app.workspace.change_flow.changer.prepare(request_of("docker stack rm shop"), expected=())
+        assert "dnet-tui.shop.revision-3" in {effect.name for effect in prepared.plan.effects}
