@@ -130,7 +130,7 @@ async def test_a_new_stack_suggests_compose_files_and_then_directories(tmp_path:
     app = app_at(Location("stacks"))
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "observe"))
-        await pilot.press("n")
+        await pilot.press(":", *"deploy -c ")
         await until(pilot, shows(app, "stack.yml"))
         suggested = [one.insert.split()[-1] for one in app.workspace.command.candidates]
         assert suggested == ["compose.yaml", "stack.yml", "deploy/"]

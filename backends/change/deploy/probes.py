@@ -83,7 +83,7 @@ async def _has(node_id: str, need: Need, inspector: Inspector) -> bool | None:
 
 
 async def query_registry(image: str, engine: Lookup, sends_login: bool) -> RegistryResult:
-    """Queries the registry for an image as the nodes will: with the user's credentials only if the deploy sends them."""
+    """Looks up an image as the nodes will: with the user's credentials only if the deploy sends them."""
     result = RegistryResult.DENIED if sends_login else await _lookup(image, engine, ANONYMOUS)
     if result is not RegistryResult.DENIED:
         return result
