@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from backends.change.cli.flag_error import FilePosition
 from backends.change.predict.drain import Drain
 from backends.change.predict.quorum import QuorumChange
 from backends.change.request import Request, RequestSequence
+from backends.change.stack_change import FileNote, Variable
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,36 +65,6 @@ class ServiceChange:
     stops: int = 0
     """Number of tasks that stop or restart."""
     values: tuple[ChangedValue, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class FileNote:
-    """A key of a Compose file that is translated, or that has no effect in Swarm."""
-
-    key: str
-    """The key with its service or other owner: ``web: mem_limit``."""
-    message: str
-    """What happens to the key, as a sentence fragment: ``becomes deploy.resources.limits.memory``."""
-    file: FilePosition | None = None
-    translated: bool = False
-    """False if the key has no effect."""
-    serious: bool = False
-    """True if the difference from ``docker compose`` is dangerous, and must be shown as a warning."""
-
-    @property
-    def text(self) -> str:
-        return f"{f'{self.file}: ' if self.file is not None else ''}{self.key} {self.message}"
-
-
-@dataclass(frozen=True, slots=True)
-class Variable:
-    """A variable that a Compose file uses."""
-
-    name: str
-    value: str
-    """The value for display; ``***`` if it is a secret."""
-    origin: str
-    """Where the value comes from: ``.env, line 3``, ``the shell``, ``the default in compose.yaml, line 8``."""
 
 
 @dataclass(frozen=True, slots=True)

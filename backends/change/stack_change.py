@@ -6,10 +6,39 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from backends.change.cli.flag_error import FilePosition
-from backends.change.plan_summary import FileNote, Variable
 
 DependsOn = Mapping[str, Mapping[str, str]]
 """For each service, the Compose condition for each of its dependencies. Names are those in the swarm."""
+
+
+@dataclass(frozen=True, slots=True)
+class FileNote:
+    """A key of a Compose file that is translated, or that has no effect in Swarm."""
+
+    key: str
+    """The key with its service or other owner: ``web: mem_limit``."""
+    message: str
+    """What happens to the key, as a sentence fragment: ``becomes deploy.resources.limits.memory``."""
+    file: FilePosition | None = None
+    translated: bool = False
+    """False if the key has no effect."""
+    serious: bool = False
+    """True if the difference from ``docker compose`` is dangerous, and must be shown as a warning."""
+
+    @property
+    def text(self) -> str:
+        return f"{f'{self.file}: ' if self.file is not None else ''}{self.key} {self.message}"
+
+
+@dataclass(frozen=True, slots=True)
+class Variable:
+    """A variable that a Compose file uses."""
+
+    name: str
+    value: str
+    """The value for display; ``***`` if it is a secret."""
+    origin: str
+    """Where the value comes from: ``.env, line 3``, ``the shell``, ``the default in compose.yaml, line 8``."""
 
 
 @dataclass(frozen=True, slots=True)

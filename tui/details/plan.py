@@ -13,10 +13,11 @@ from backends import folders
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.effects import PredictedEffect
 from backends.change.plan import Plan
-from backends.change.plan_summary import ChangedValue, DeployAction, Effect, FileNote, ServiceChange, Variable
+from backends.change.plan_summary import ChangedValue, DeployAction, Effect, ServiceChange
 from backends.change.predict.drain import DisplacedTasks, Drain
 from backends.change.predict.quorum import ManagerCounts, QuorumChange
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
+from backends.change.stack_change import FileNote, Variable
 from backends.change.steps import ApiCall
 from backends.redaction import redacted_body
 from backends.state.wording import image_change, listing, plural, truncate_at_difference

@@ -36,7 +36,7 @@ from backends.change.compose.variables import (
     env_file_warnings,
     find_uses,
 )
-from backends.change.plan_summary import FileNote
+from backends.change.stack_change import FileNote
 from backends.state.wording import listing
 
 __all__ = ["find_files", "load_project"]

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from backends.change.compose.locator import KeyLocator
-from backends.change.plan_summary import FileNote, Variable
+from backends.change.stack_change import FileNote, Variable
 
 
 @dataclass(frozen=True, slots=True)

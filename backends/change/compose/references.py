@@ -17,7 +17,7 @@ from backends.change.compose.interpolation import estimated
 from backends.change.compose.locator import KeyLocator
 from backends.change.compose.nodes import entries, member, members, text_of
 from backends.change.compose.probe import RESOURCES
-from backends.change.plan_summary import FileNote
+from backends.change.stack_change import FileNote
 from backends.state.wording import listing
 
 

@@ -12,8 +12,8 @@ from backends.change.compose.interpolation import estimated
 from backends.change.compose.no_effect import SERIOUS, explanation
 from backends.change.compose.nodes import KeyPath, text_of
 from backends.change.compose.project import LoadedProject
-from backends.change.plan_summary import FileNote
 from backends.change.spec import Spec, as_object
+from backends.change.stack_change import FileNote
 from backends.redaction import redacted_text
 
 

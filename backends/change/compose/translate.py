@@ -23,9 +23,9 @@ from backends.change.compose.nodes import entries, text_of
 from backends.change.compose.project import LoadedProject, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
-from backends.change.plan_summary import FileNote
 from backends.change.spec import Spec
 from backends.change.stack.order import COMPLETED
+from backends.change.stack_change import FileNote
 
 #: Drivers whose networks exist on one node, unless they are created with ``--scope swarm``.
 _LOCAL_DRIVERS = ("macvlan", "ipvlan", "host", "none", "null")

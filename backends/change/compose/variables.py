@@ -14,7 +14,7 @@ from backends.change.compose.env_file import env_entries
 from backends.change.compose.interpolation import Substitution, estimated, nested_substitutions, substitutions
 from backends.change.compose.nodes import KeyPath, text_of
 from backends.change.compose.sources import ProjectSources, VariableScope, YamlSource
-from backends.change.plan_summary import Variable
+from backends.change.stack_change import Variable
 from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 
 ScopeValues = Mapping[VariableScope, Mapping[str, str]]

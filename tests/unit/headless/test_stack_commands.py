@@ -13,8 +13,8 @@ import pytest
 from backends.change.cli.flag_error import FilePosition
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.plan import Plan
-from backends.change.plan_summary import FileNote, Variable
 from backends.change.stack.revisions import Revision, RevisionData, StackState
+from backends.change.stack_change import FileNote, Variable
 from backends.errors import BackendError
 from tests.unit.headless.test_arguments import parse
 from tui.headless import plain, revisions
