@@ -10,7 +10,7 @@ from pathlib import Path
 from backends import folders
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
-from backends.change.compose.env_file import EnvFile, estimated_values, read_env_file
+from backends.change.stack.env_file import EnvFile, estimated_values, read_env_file
 
 _NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 _OVERRIDES = tuple(f"{stem}.override.{ending}" for stem in ("compose", "docker-compose") for ending in ("yml", "yaml"))
@@ -33,22 +33,22 @@ def choose_files(
     """Returns the Compose files, the project directory and the env files, of which later ones win."""
     here = env.absolute(".")
     paths = tuple(_absolute(path, env) for path in files)
-    is_found = not paths
+    is_discovered = not paths
     if paths and not env_files and "COMPOSE_FILE" not in env.environ:
         # A form passes on what was found. The .env that chose these files still applies.
         with suppress(BadCommand):
             values = estimated_values(_env_files((), [here], env), env.environ)
-            is_found = "COMPOSE_FILE" in values and _default_files(values, env) == paths
-    nearby = _env_files(env_files, [here], env) if is_found else ()
+            is_discovered = "COMPOSE_FILE" in values and _default_files(values, env) == paths
+    nearby = _env_files(env_files, [here], env) if is_discovered else ()
     paths = paths or _default_files(estimated_values(nearby, env.environ), env)
     if not paths:
         others = sorted(path.name for path in Path(here).glob("*.y*ml"))
         fix = f"name the file, as in -c {others[0] if others else 'stack.yml'}"
         raise refuse(f"There is no compose.yaml or docker-compose.yml in {here} or above it", "compose-file", fix)
     folder = next((os.path.dirname(path) for path in paths if path != "-"), here)
-    if is_found and (folder == here or env_files):
+    if is_discovered and (folder == here or env_files):
         return paths, folder, nearby
-    return paths, folder, _env_files(env_files, [folder, here] if is_found else [folder], env)
+    return paths, folder, _env_files(env_files, [folder, here] if is_discovered else [folder], env)
 
 
 def _default_files(values: Mapping[str, str], env: CommandEnvironment) -> tuple[str, ...]:

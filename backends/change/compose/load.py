@@ -13,7 +13,7 @@ from typing import Any
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.compose import program
-from backends.change.compose.discovery import choose_files, find_files
+from backends.change.compose.discovery import choose_files
 from backends.change.compose.load_errors import compose_warnings, load_error
 from backends.change.compose.locator import KeyLocator
 from backends.change.compose.probe import ComposeProbe
@@ -21,12 +21,12 @@ from backends.change.compose.project import LoadedProject
 from backends.change.compose.references import (
     check_profiles,
     check_resources,
-    drop_idle_resources,
+    drop_unused_resources,
     profiles_of,
-    settle_dependencies,
+    resolve_dependencies,
 )
 from backends.change.compose.sources import ProjectSources
-from backends.change.compose.stack_meaning import disguised, restore, unmarked
+from backends.change.compose.stack_meaning import escaped, restore, unescaped
 from backends.change.compose.variables import (
     ScopeValues,
     SecretMask,
@@ -38,8 +38,6 @@ from backends.change.compose.variables import (
 )
 from backends.change.stack_change import FileNote
 from backends.state.wording import listing
-
-__all__ = ["find_files", "load_project"]
 
 _STACK_NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]*")
 _COMPOSE_NAME = re.compile(r"[a-z0-9][a-z0-9_-]*")
@@ -60,8 +58,8 @@ async def load_project(
     check_profiles(profiles, model, written)
     check_resources(model, written)
     inactive = tuple(sorted(set(written.names("services")) - set(model["services"])))
-    drop_idle_resources(model, inactive, written)
-    notes = [_inactive_note(service, written) for service in inactive] + settle_dependencies(model, inactive, written)
+    drop_unused_resources(model, inactive, written)
+    notes = [_inactive_note(service, written) for service in inactive] + resolve_dependencies(model, inactive, written)
 
     mask = SecretMask(uses, sources, values)
     variables, warnings = describe_variables(uses, values, mask, env.environ, folder)
@@ -108,7 +106,7 @@ async def _config(
             options += [f"--project-name={alias}"] if alias else []
             for file in sources.given:
                 documents = [source for source in sources.layers if source.file is file]
-                options.append(f"--file={write(disguised(file.text, documents), file.path)}")
+                options.append(f"--file={write(escaped(file.text, documents), file.path)}")
             options.append(f"--file={write(probe.text(write))}")
             copies = [write(file.text, file.path) for file in sources.scope.env_files] or [write("")]
             options += [f"--env-file={path}" for path in copies]
@@ -125,9 +123,9 @@ async def _config(
     if not output:
         if "project name" in messages:
             raise refuse("The project has no usable name", "STACK", "give the stack a name")
-        raise BadCommand(load_error(unmarked(messages).replace(alias, name), sources, uses))
+        raise BadCommand(load_error(unescaped(messages).replace(alias, name), sources, uses))
     try:
-        return *probe.read(unmarked(output).replace(alias, name)), messages
+        return *probe.read(unescaped(output).replace(alias, name)), messages
     except (ValueError, LookupError, TypeError):
         raise refuse(f"The output of {compose} is not a Compose project", "compose-file", program.INSTALL) from None
 

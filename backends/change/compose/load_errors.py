@@ -8,14 +8,16 @@ from collections.abc import Iterator, Sequence
 import yaml
 
 from backends.change.cli.flag_error import FilePosition, FlagError, closest, did_you_mean
-from backends.change.compose.env_file import env_entries
-from backends.change.compose.interpolation import estimated, nested_substitutions, substitutions
 from backends.change.compose.locator import KeyLocator
-from backends.change.compose.nodes import KeyPath, member, text_of
 from backends.change.compose.program import INSTALL
 from backends.change.compose.sources import ProjectSources, YamlSource
 from backends.change.compose.variables import SecretMask, VariableUse
+from backends.change.stack.compose_file import SERVICE_KEYS, TOP_KEYS
+from backends.change.stack.compose_only import COMPOSE_KEYS, FORBIDDEN_KEYS, SERVICE_PATH
+from backends.change.stack.env_file import env_entries
+from backends.change.stack.interpolation import estimated, nested_substitutions, substitutions
 from backends.change.stack.invisible import invisible_cause
+from backends.change.stack.yaml_tree import KeyPath, member, text_of
 from backends.redaction import redacted_text
 
 _MAX_SHOWN = 500
@@ -28,12 +30,9 @@ _UNKNOWN = re.compile(r"[Aa]dditional propert(?:y (.+?) is|ies '([^']+)'.*?) not
 _TYPE = re.compile(r"must be an? [\w, ]+|got \w+, want [\w, ]+")
 #: Keys for suggestions, by the key of their parent.
 _KEYS = {
-    "": "configs include name networks secrets services version volumes",
-    "services": "build cap_add cap_drop command configs container_name cpus credential_spec depends_on deploy"
-    " devices dns dns_search domainname entrypoint env_file environment expose extends extra_hosts group_add"
-    " healthcheck hostname image init isolation labels links logging mem_limit mem_reservation network_mode networks"
-    " platform ports privileged profiles pull_policy read_only restart secrets security_opt shm_size stdin_open"
-    " stop_grace_period stop_signal sysctls tmpfs tty ulimits user volumes working_dir",
+    "": " ".join((*TOP_KEYS, COMPOSE_KEYS[""])),
+    "services": " ".join((*SERVICE_KEYS, *FORBIDDEN_KEYS, COMPOSE_KEYS[SERVICE_PATH]))
+    + " devices links network_mode privileged restart security_opt shm_size",
     "deploy": "endpoint_mode labels mode placement replicas resources restart_policy rollback_config update_config",
     "healthcheck": "disable interval retries start_interval start_period test timeout",
     "placement": "constraints max_replicas_per_node preferences",
@@ -172,7 +171,7 @@ def _by_message(text: str, sources: ProjectSources, mask: SecretMask) -> FlagErr
     text = re.sub(
         r"^(?:validating .*?: |failed to parse .*?: |decoding failed .*?: |\d+ error\(s\) decoding: \* )+", "", text
     )
-    dotted = found[0] if (found := _PATH.search(text)) else ""
+    dotted = match[0] if (match := _PATH.search(text)) else ""
     text = text.replace(f"{dotted} {dotted} ", f"{dotted} ").replace("a array", "a list")
     text = re.sub(
         r"^error (?:while interpolating|decoding) |failed to cast to expected type: (?:strconv\.\w+: )?", "", text
@@ -235,14 +234,14 @@ def _at_path(dotted: str, documents: Sequence[YamlSource]) -> Iterator[_Place]:
     wanted = re.sub(r"\.?\[([^\]]*)\]", lambda index: f".{index[1] or '*'}", dotted).rstrip(".,")
     while wanted:
         pattern = re.compile(re.escape(wanted).replace(r"\*", "[^.]+"))
-        found = [
+        places = [
             (source, path, node)
             for source in reversed(documents)
             for path, node in source.values
             if pattern.fullmatch(".".join(map(str, path)))
         ]
-        if found:
-            yield from found
+        if places:
+            yield from places
             return
         wanted = wanted.rpartition(".")[0]
 

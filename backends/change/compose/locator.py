@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 import yaml
 
 from backends.change.cli.flag_error import FilePosition
-from backends.change.compose.interpolation import estimated
-from backends.change.compose.nodes import KeyPath, members, text_of, walk
 from backends.change.compose.sources import YamlSource
+from backends.change.stack.interpolation import estimated
+from backends.change.stack.yaml_tree import KeyPath, members, text_of, walk
 
 _WORD = re.compile(r"[^\s:=]+")
 _RANGE = re.compile(r"(\d{1,5})(?:-(\d{1,5}))?(?:/(?:tcp|udp|sctp))?")
@@ -32,11 +32,11 @@ class Written(NamedTuple):
 
 
 class KeyLocator:
-    """Finds where keys are written. It looks them up on demand, and remembers them."""
+    """Finds where keys are written. It looks them up on demand, and caches them."""
 
     def __init__(self, layers: Sequence[YamlSource], model: Mapping[str, Any] | None = None) -> None:
         self._model = model or {}
-        self._found: dict[KeyPath, list[Written]] = {(): [Written(s, s.root, s.root) for s in reversed(layers)]}
+        self._places: dict[KeyPath, list[Written]] = {(): [Written(s, s.root, s.root) for s in reversed(layers)]}
         self._members: dict[yaml.Node, dict[str, tuple[yaml.Node, yaml.Node]]] = {}
 
     def __call__(self, *path: str | int) -> FilePosition | None:
@@ -46,14 +46,14 @@ class KeyLocator:
         return None
 
     def places(self, *path: str | int) -> list[Written]:
-        """Returns every place that contributes to exactly this key. The one that wins is first."""
-        if path not in self._found:
+        """Returns every place that contributes to exactly this key. The one that takes precedence is first."""
+        if path not in self._places:
             parents, step = self.places(*path[:-1]), path[-1]
-            found = self._entry(parents, path, step) if isinstance(step, int) else self._named(parents, step)
+            places = self._entry(parents, path, step) if isinstance(step, int) else self._named(parents, step)
             if len(path) == 2 and path[0] == "services":
-                found = (base for place in found for base in _with_bases(place, str(step)))
-            self._found[path] = list(_until_replaced(found))
-        return self._found[path]
+                places = (base for place in places for base in _with_bases(place, str(step)))
+            self._places[path] = list(_until_replaced(places))
+        return self._places[path]
 
     def names(self, *path: str | int) -> list[str]:
         """Returns the keys of a mapping, or the texts of a list, in all files."""
@@ -76,7 +76,7 @@ class KeyLocator:
                 yield Written(source, *pair)
 
     def _entry(self, parents: Sequence[Written], path: KeyPath, index: int) -> Iterator[Written]:
-        """Compose merges, expands and sorts lists, so an entry is recognised by its content."""
+        """Compose merges, expands and sorts lists, so an entry is recognized by its content."""
         is_replaced = len(path) > 1 and path[-2] in _REPLACED
         written = [place for parent in reversed(parents[:1] if is_replaced else parents) for place in _items(parent)]
         value: Any = self._model
@@ -89,9 +89,9 @@ class KeyLocator:
             yield from written[index : index + 1]
             return
         wanted = set(_words(value))
-        scores = [(_likeness(place, wanted), number == index, number) for number, place in enumerate(written)]
+        scores = [(_similarity(place, wanted), number == index, number) for number, place in enumerate(written)]
         if len(parents) > 1:  # of equal entries, the later file's wins
-            scores = [(likeness, likeness == 0 and is_same, number) for likeness, is_same, number in scores]
+            scores = [(similarity, similarity == 0 and is_same, number) for similarity, is_same, number in scores]
         yield written[max(scores)[2]]
 
 
@@ -109,7 +109,7 @@ def _words(value: Any) -> Iterator[str]:
         yield from _WORD.findall(str(value))
 
 
-def _likeness(place: Written, wanted: set[str]) -> float:
+def _similarity(place: Written, wanted: set[str]) -> float:
     """Returns how many words of a list entry are among ``wanted``, less a little for each that is not."""
     texts = [text_of(place.key), *(text_of(node) for _, node in walk(place.value))]
     score = 0.0

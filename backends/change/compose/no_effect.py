@@ -1,4 +1,4 @@
-"""What to say about the Compose keys that have no effect in a stack."""
+"""The notes for the Compose keys that have no effect in a stack."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ _HOOK = "run it in the entrypoint"
 _ADDRESS = "reach the service by its name"
 _POOL = "only the subnet can be set"
 
-#: The Swarm way for each key, by its path without names and indexes.
+#: The Swarm alternative for each key, by its path without names and indexes.
 _ADVICE = {
     "services.annotations": "use labels",
     "services.build": "build and push the image first",

@@ -1,4 +1,4 @@
-"""Adds services to a project that make ``docker compose config`` tell what it would otherwise leave out.
+"""Adds services to a project that make ``docker compose config`` report what it would otherwise leave out.
 
 A probe's labels report the values of variables, and its references keep unused networks, volumes, secrets and configs
 in the output. Compose 2.26 has neither ``--environment`` nor ``--all-resources``.

@@ -31,12 +31,16 @@ def compose_program(env: CommandEnvironment) -> str:
     with contextlib.suppress(OSError, ValueError, LookupError, TypeError):
         extra = [str(folder) for folder in json.loads((config / "config.json").read_bytes())["cliPluginsExtraDirs"]]
     places = [*extra, str(config / "cli-plugins"), *PLUGIN_FOLDERS, *env.environ.get("PATH", "").split(os.pathsep)]
-    found = [path for place in places if os.path.isabs(place) and (path := shutil.which("docker-compose", path=place))]
-    for path in found:
+    programs = [
+        path for place in places if os.path.isabs(place) and (path := shutil.which("docker-compose", path=place))
+    ]
+    for path in programs:
         if not _is_python(path):
             return path
-    if found:
-        raise refuse(f"{found[0]} is Compose 1, which cannot read the Compose specification", "compose-file", INSTALL)
+    if programs:
+        raise refuse(
+            f"{programs[0]} is Compose 1, which cannot read the Compose specification", "compose-file", INSTALL
+        )
     raise refuse("Docker Compose is needed on this machine to read the project", "compose-file", INSTALL)
 
 

@@ -13,10 +13,10 @@ from typing import Any
 import yaml
 
 from backends.change.cli.flag_error import BadCommand, FlagError, closest, did_you_mean
-from backends.change.compose.interpolation import estimated
 from backends.change.compose.locator import KeyLocator
-from backends.change.compose.nodes import entries, member, members, text_of
 from backends.change.compose.probe import RESOURCES
+from backends.change.stack.interpolation import estimated
+from backends.change.stack.yaml_tree import entries, member, members, text_of
 from backends.change.stack_change import FileNote
 from backends.state.wording import listing
 
@@ -72,14 +72,14 @@ def check_resources(model: Mapping[str, Any], written: KeyLocator) -> None:
         raise BadCommand(*errors)
 
 
-def drop_idle_resources(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> None:
+def drop_unused_resources(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> None:
     """Removes the resources that only inactive services use. Those that no service uses stay, as in a stack."""
     for kind in RESOURCES:
-        idle = {"default"} if kind == "networks" and not written.places(kind, "default") else set()
+        unused = {"default"} if kind == "networks" and not written.places(kind, "default") else set()
         for place in (place for name in inactive for place in written.places("services", name, kind)):
-            idle |= set(members(place.value))
-            idle |= {text_of(member(entry, "source") or entry).partition(":")[0] for entry in entries(place.value)}
-        for name in idle - {
+            unused |= set(members(place.value))
+            unused |= {text_of(member(entry, "source") or entry).partition(":")[0] for entry in entries(place.value)}
+        for name in unused - {
             target for service in model["services"].values() for _, target in _referenced(service, kind)
         }:
             model.get(kind, {}).pop(name, None)
@@ -87,7 +87,7 @@ def drop_idle_resources(model: dict[str, Any], inactive: Sequence[str], written:
             model.pop(kind, None)
 
 
-def settle_dependencies(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> list[FileNote]:
+def resolve_dependencies(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> list[FileNote]:
     """Removes the dependencies that cannot be met, with a note for each.
 
     Raises ``BadCommand`` instead for a required one in the long syntax. ``docker stack deploy`` ignores the short one.

@@ -1,6 +1,6 @@
 """Translates a service of a Compose project into a service of a stack file.
 
-``docker compose config`` adds defaults and cleans paths. Where ``docker stack deploy`` does not, the form
+``docker compose config`` adds defaults. Where ``docker stack deploy`` does not, the form
 in the file is restored, so that both commands send the same spec and neither restarts the other's tasks.
 """
 
@@ -21,6 +21,7 @@ _UNCHANGED = (
     *("stop_signal", "stop_grace_period", "sysctls", "ulimits"),
 )
 _SETS = ("cap_add", "cap_drop", "dns", "dns_search")
+_FILE_REFERENCE = ("source", "target", "uid", "gid", "mode")
 #: Keys that Compose has already applied.
 _LOADED = ("profiles", "extends", "env_file", "label_file")
 #: An action that only a template written for Swarm has.
@@ -50,8 +51,8 @@ def translate_service(service: ModelSection, file_format: StackFormat, awaited: 
         "ports": _unique(map(_port, service.entries("ports"))),
         "volumes": [_mount(entry, file_format) for entry in service.entries("volumes")],
         "networks": {entry.key: _attachment(entry, file_format) for entry in service.entries("networks")},
-        "secrets": [_file_reference(entry, "/run/secrets/") for entry in service.entries("secrets")],
-        "configs": [_file_reference(entry, "/") for entry in service.entries("configs")],
+        "secrets": [entry.take(*_FILE_REFERENCE) for entry in service.entries("secrets")],
+        "configs": [entry.take(*_FILE_REFERENCE) for entry in service.entries("configs")],
     }
 
 
@@ -133,9 +134,7 @@ def _port(entry: ModelSection) -> Spec:
 
 def _mount(entry: ModelSection, file_format: StackFormat) -> Spec:
     mount = entry.take("type", "source", "target", "read_only", "consistency")
-    kind, target = mount.get("type"), mount.get("target", "")
-    if re.search(rf"(^|:){re.escape(target)}/(:[\w,]+)?$", entry.text("target") or entry.text()):
-        mount["target"] += "/"
+    kind = mount.get("type")
     if kind in ("bind", "npipe"):
         is_written, options = entry.is_written("bind"), entry.child("bind")
         if not options.is_written("create_host_path") or not options.values.get("create_host_path"):
@@ -151,7 +150,8 @@ def _mount(entry: ModelSection, file_format: StackFormat) -> Spec:
             del mount["volume"]["subpath"]
             options.note("subpath", f"needs {missing}: the WHOLE volume is mounted", serious=True, label="subpath")
     elif kind == "image":
-        mount |= {"image": entry.child("image").take("subpath")} if "image" in entry.values else {}
+        if entry.child("image").pop("subpath"):  # no schema of the CLI has this key
+            entry.fail("image", "mounts a subpath of an image, which a stack cannot do", "mount the whole image")
         if missing := file_format.require(features.IMAGE_MOUNT):
             entry.fail("type", f"mounts an image, which needs {missing}", "upgrade Docker, or use a volume")
     return mount
@@ -160,11 +160,3 @@ def _mount(entry: ModelSection, file_format: StackFormat) -> Spec:
 def _attachment(entry: ModelSection, file_format: StackFormat) -> Spec:
     options = _take_if_supported(entry, "driver_opts", features.ATTACHMENT_OPTIONS, file_format)
     return {"aliases": _unique(entry.pop("aliases", ())), **options}
-
-
-def _file_reference(entry: ModelSection, default_folder: str) -> Spec:
-    """Translates a service's use of a secret or config."""
-    reference = entry.take("source", "target", "uid", "gid", "mode")
-    if reference.get("target") == default_folder + reference["source"] and not entry.is_written("target"):
-        del reference["target"]
-    return reference

@@ -14,12 +14,12 @@ from backends import folders
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, closest, refuse
 from backends.change.compose.discovery import is_env_file
-from backends.change.compose.env_file import EnvFile, estimated_values, read_env_file
-from backends.change.compose.interpolation import estimated
-from backends.change.compose.nodes import KeyPath, entries, member, members, parse_documents, text_of, walk
 from backends.change.stack.compose_file import ComposeFile, locate_cli_error
+from backends.change.stack.env_file import EnvFile, estimated_values, read_env_file
+from backends.change.stack.interpolation import estimated
 from backends.change.stack.invisible import invisible_cause
 from backends.change.stack.limits import MAX_FILE_BYTES, checked_file
+from backends.change.stack.yaml_tree import KeyPath, entries, member, members, parse_documents, text_of, walk
 
 MAX_FILES = 200
 _REMOTE = re.compile(r"(?:https?|git|ssh|oci)://|git@|github\.com/")

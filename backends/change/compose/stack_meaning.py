@@ -1,6 +1,7 @@
 """Keeps the meaning that a file has for ``docker stack deploy`` where Compose would refuse or change it.
 
-Some values are disguised before Compose reads the file. ``restore`` undoes that, and evens out Compose's versions.
+Some values are escaped before Compose reads the file. ``restore`` undoes that, and normalizes the output of
+different Compose versions.
 """
 
 from __future__ import annotations
@@ -15,11 +16,11 @@ import yaml
 
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.words import command_words
-from backends.change.compose.interpolation import estimated
 from backends.change.compose.locator import KeyLocator
-from backends.change.compose.nodes import entries, member, members, text_of
 from backends.change.compose.probe import RESOURCES
 from backends.change.compose.sources import YamlSource
+from backends.change.stack.interpolation import estimated
+from backends.change.stack.yaml_tree import entries, member, members, text_of
 
 _MARK = "dnet-tui-verbatim."
 _COMMAND = "dnet-tui-command."
@@ -35,13 +36,13 @@ _PROPERTIES = re.compile(r"(?>(?:(?:&\S++|!override|!reset)\s++)*)")
 _STACK_ONLY = "cgroupns_mode"
 
 
-def disguised(text: str, documents: Sequence[YamlSource]) -> str:
+def escaped(text: str, documents: Sequence[YamlSource]) -> str:
     """Returns the text of a file as Compose must see it. Every key stays on its line."""
     starts = [0, *(end.end() for end in _LINE_END.finditer(text)), len(text)]
     edits = {
         (starts[node.start_mark.line] + node.start_mark.column, starts[node.end_mark.line] + node.end_mark.column): new
         for source in documents
-        for node, new in _disguises(source)
+        for node, new in _escapes(source)
     }
     parts, done = [], 0
     for (first, end), new in sorted(edits.items()):
@@ -51,7 +52,7 @@ def disguised(text: str, documents: Sequence[YamlSource]) -> str:
     return "".join([*parts, text[done:]])
 
 
-def _disguises(source: YamlSource) -> Iterator[tuple[yaml.Node, str]]:
+def _escapes(source: YamlSource) -> Iterator[tuple[yaml.Node, str]]:
     commands: set[yaml.Node] = set()
     others: set[yaml.Node] = set()
     for path, node in source.values:
@@ -78,12 +79,12 @@ def _disguises(source: YamlSource) -> Iterator[tuple[yaml.Node, str]]:
 
 def _quoted(text: str) -> str:
     return re.sub(
-        "[\x7f-\x9f\u2028\u2029]", lambda found: f"\\u{ord(found[0]):04x}", json.dumps(text, ensure_ascii=False)
+        "[\x7f-\x9f\u2028\u2029]", lambda match: f"\\u{ord(match[0]):04x}", json.dumps(text, ensure_ascii=False)
     )
 
 
-def unmarked(text: str) -> str:
-    """Removes the disguise of names from Compose's output or messages."""
+def unescaped(text: str) -> str:
+    """Removes the escape prefix from the names in Compose's output or messages."""
     return text.replace(_MARK, "")
 
 
@@ -124,28 +125,28 @@ def restore(model: dict[str, Any], written: KeyLocator) -> None:
 
 
 def _restore_targets(name: str, service: dict[str, Any], written: KeyLocator) -> None:
-    """Compose adds the default target of a secret, and removes the slash at the end of a mount's target."""
-    for index, secret in enumerate(service.get("secrets", ())):
-        if secret.get("target") == f"/run/secrets/{secret.get('source')}" and not written.places(
-            "services", name, "secrets", index, "target"
-        ):
-            del secret["target"]
+    """Compose adds the default target of a secret or config, and removes the slash at the end of a mount's target."""
+    for kind, folder in (("secrets", "/run/secrets"), ("configs", "")):
+        for index, reference in enumerate(service.get(kind, ())):
+            is_default = reference.get("target") == f"{folder}/{reference.get('source')}"
+            if is_default and not written.places("services", name, kind, index, "target"):
+                del reference["target"]
     mounts = {mount.get("target"): mount for mount in service.get("volumes", ())}
     for place in written.places("services", name, "volumes"):
         for entry in entries(place.value):
-            parts = _plain(member(entry, "target") or entry, place.source)
-            target = parts.split(":")[:2][-1] if isinstance(parts, str) else ""
-            if mount := mounts.pop(posixpath.normpath(target), None):
-                mount["target"] = target
+            text = estimated(text_of(member(entry, "target") or entry), place.source.scope.estimates)
+            for target in (text, *text.split(":")[1:]):
+                if mount := mounts.pop(posixpath.normpath(target), None):
+                    mount["target"] = target
 
 
 def _plain(node: yaml.Node, source: YamlSource) -> Any:
-    """Returns a value that Compose's output lacks. Its scalars are text."""
+    """Returns a value that Compose's output lacks. Its scalars are text or null."""
     if isinstance(node, yaml.MappingNode):
         return {name: _plain(value, source) for name, (_, value) in members(node).items()}
     if isinstance(node, yaml.SequenceNode):
         return [_plain(item, source) for item in node.value]
-    return estimated(text_of(node), source.scope.estimates)
+    return None if node.tag == "null" else estimated(text_of(node), source.scope.estimates)
 
 
 def _single_ports(port: dict[str, Any]) -> list[dict[str, Any]]:

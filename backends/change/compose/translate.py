@@ -18,13 +18,13 @@ from backends.change.cli.environment import CommandEnvironment, requires_newer_a
 from backends.change.cli.flag_error import BadCommand
 from backends.change.compose.cli_features import JOBS, StackFormat
 from backends.change.compose.dependencies import read_dependencies
-from backends.change.compose.interpolation import estimated
-from backends.change.compose.nodes import entries, text_of
 from backends.change.compose.project import LoadedProject, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
 from backends.change.spec import Spec
+from backends.change.stack.interpolation import estimated
 from backends.change.stack.order import COMPLETED
+from backends.change.stack.yaml_tree import entries, text_of
 from backends.change.stack_change import FileNote
 
 #: Drivers whose networks exist on one node, unless they are created with ``--scope swarm``.
@@ -55,7 +55,7 @@ def translate(project: LoadedProject, env: CommandEnvironment) -> StackFile:
         "services": services,
         "networks": {section.key: _network(section, section.key in joined) for section in root.entries("networks")},
         "volumes": {
-            section.key: _identity(section) | section.take("driver", "driver_opts", "labels")
+            section.key: _identity(section) | section.take("driver", "driver_opts", "labels", "x-cluster-spec")
             for section in root.entries("volumes")
         },
     }

@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 import yaml
 
 from backends.change.cli.flag_error import FilePosition
-from backends.change.compose.env_file import env_entries
-from backends.change.compose.interpolation import Substitution, estimated, nested_substitutions, substitutions
-from backends.change.compose.nodes import KeyPath, text_of
 from backends.change.compose.sources import ProjectSources, VariableScope, YamlSource
+from backends.change.stack.env_file import env_entries
+from backends.change.stack.interpolation import Substitution, estimated, nested_substitutions, substitutions
+from backends.change.stack.yaml_tree import KeyPath, text_of
 from backends.change.stack_change import Variable
 from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 
@@ -144,7 +144,7 @@ def describe_variables(
         scope: {e.name: f"{_short(file.path, folder)}, line {e.line}" for file, e in env_entries(scope.env_files)}
         for scope in values
     }
-    found: dict[tuple[str, str, str], Variable] = {}
+    variables: dict[tuple[str, str, str], Variable] = {}
     warnings: dict[str, str] = {}
     for use in uses:
         known, lines = values[use.source.scope], origins[use.source.scope]
@@ -166,8 +166,8 @@ def describe_variables(
                 kind = origin = "not set"
                 if use.text and not inner.operator:
                     warnings.setdefault(name, f"{place}: {name} is not set, and becomes empty.")
-            found.setdefault((name, kind, value), Variable(name, mask.value(name, value), origin))
-    return tuple(sorted(found.values(), key=lambda variable: variable.name)), list(warnings.values())
+            variables.setdefault((name, kind, value), Variable(name, mask.value(name, value), origin))
+    return tuple(sorted(variables.values(), key=lambda variable: variable.name)), list(warnings.values())
 
 
 _STRAY_DOLLAR = "a $ in a secret value starts a variable that is not set, and becomes empty"

@@ -25,8 +25,8 @@ from backends.state.wording import listing, short_image, size
 
 #: A problem, and the path of its key below the service's entry in the Compose file.
 _Located = tuple[Diagnostic, tuple[str | int, ...]]
-#: The scheduler's tests whose failure does not rule a node out for good.
-_PASSING = ("up", "availability", "plugins")
+#: The scheduler's tests whose failure does not rule a node out permanently.
+_TEMPORARY = ("up", "availability", "plugins")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,12 +48,32 @@ class _PlannedService:
 
     @property
     def is_resolved(self) -> bool:
-        """Whether the registry has told the docker CLI the image's digest and platforms."""
+        """Whether the registry has reported the image's digest and platforms to the docker CLI."""
         return "@" in self.image and bool(self.service.platforms)
 
     @property
     def mounts(self) -> list[Spec]:
         return list(nested(self.spec, *CONTAINER, "Mounts") or ())
+
+    @property
+    def sizes(self) -> set[str]:
+        """The names of the scheduler's tests of a node's capacity."""
+        return {"cpu", "memory", *(kind for kind, _ in self.service.resources.reserve_generic)}
+
+    @property
+    def failures(self) -> list[tuple[Node, set[str]]]:
+        """Each node, with the tests that it fails permanently."""
+        return [
+            (v.node, {t.name for t in v.tests if t.passed is False and t.name not in _TEMPORARY})
+            for v in self.where.nodes
+        ]
+
+    @property
+    def candidates(self) -> list[Node]:
+        """The nodes that can run it now or may do so later. The size of a node that is down may be out of date."""
+        return [
+            node for node, failed in self.failures if not failed or (failed <= self.sizes and node.state != "ready")
+        ]
 
     @property
     def binds(self) -> dict[str, int]:
@@ -90,11 +110,11 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
             _values(each), _placement(each), _mounts(each, results), _image(each, results, registry)
         ):
             position = compiled.stack.locate(name, *keys) if compiled.stack is not None else None
-            found = FlagError(f"service {short}: {problem.message}", suggestion=problem.suggestion, file=position)
+            located = FlagError(f"service {short}: {problem.message}", suggestion=problem.suggestion, file=position)
             if problem.severity is Severity.ERROR:
-                errors.append(replace(found, suggestion=f"{found.suggestion}; --skip-checks deploys anyway"))
+                errors.append(replace(located, suggestion=f"{located.suggestion}; --skip-checks deploys anyway"))
             else:
-                warnings.append(format_diagnostic(found))
+                warnings.append(format_diagnostic(located))
     if errors:
         raise BadCommand(*errors)
     warnings += _unchecked(needs, results, inspector.snapshot)
@@ -134,24 +154,19 @@ def _placement(planned: _PlannedService) -> Iterator[_Located]:
     where, service = planned.where, planned.service
     if where.fitting:
         return
-    failures = [{t.name for t in v.tests if t.passed is False and t.name not in _PASSING} for v in where.nodes]
-    # The size of a node that is down may be out of date.
-    sizes = {"cpu", "memory", *(kind for kind, _ in service.resources.reserve_generic)}
-    if any(
-        not failed or (failed <= sizes and v.node.state != "ready")
-        for failed, v in zip(failures, where.nodes, strict=True)
-    ):
+    failures, sizes = planned.failures, planned.sizes
+    if planned.candidates:
         yield warning(f"no node can run a task now, so its tasks will wait: {where.summary}"), ("deploy",)
-    elif matching := [v.node for failed, v in zip(failures, where.nodes, strict=True) if failed <= sizes]:
+    elif matching := [node for node, failed in failures if failed <= sizes]:
         largest = max(matching, key=lambda node: (node.memory, node.nano_cpus))
         message = (
             f"no eligible node is large enough for its reservations: {largest.name} has {largest.nano_cpus / 1e9:g} "
             f"CPUs and {size(largest.memory)}"
-            if all(failed <= {"cpu", "memory"} for failed in failures if failed <= sizes)
+            if all(failed <= {"cpu", "memory"} for _, failed in failures if failed <= sizes)
             else f"no eligible node has the resources that it reserves: {where.summary}"
         )
         yield error(message, suggestion="reserve less"), ("deploy", "resources", "reservations")
-    elif any(failed - sizes == {"platform"} for failed in failures):
+    elif any(failed - sizes == {"platform"} for _, failed in failures):
         message = f"its image is for {listing(service.platforms)}, which no eligible node runs"
         yield error(message, suggestion="use an image for the platform of the nodes"), ("image",)
     else:
@@ -167,7 +182,7 @@ def _mounts(planned: _PlannedService, results: NodeResults) -> Iterator[_Located
         if not (lacking := _lacking(Need("bind", source), nodes, results)):
             continue
         fix = f"create it there (for a directory: {command_line('mkdir -p', source)})"
-        if len(lacking) == len(nodes):
+        if len(lacking) == len(planned.candidates):
             message = f"the bind source {source} does not exist on any node that may run it ({listing(lacking)})"
             yield error(message, suggestion=f"{fix}, or use a volume or a config"), ("volumes", index)
         else:

@@ -34,7 +34,7 @@ class Need(NamedTuple):
 
 
 NodeResults = Mapping[tuple[str, Need], bool]
-"""Whether a node, given by its ID, has something. The entry is missing if the node did not say."""
+"""Whether a node, given by its ID, has something. The entry is missing if the node did not report it."""
 
 
 class RegistryResult(Enum):
@@ -59,7 +59,7 @@ async def query_nodes(needs: Mapping[str, Collection[Need]], inspector: Inspecto
 
     queues = {id: list(wanted) for id, wanted in needs.items()}
     with suppress(TimeoutError):
-        # The margin lets the inspector note a silent node, so that the rest of the plan does not wait for it again.
+        # The margin lets the inspector record an unresponsive node, so that the plan does not wait for it again.
         async with asyncio.timeout(NODE_TIMEOUT + 0.1):
             await asyncio.gather(*(work(id, queue) for id, queue in queues.items() for _ in range(_PER_NODE)))
     return results
@@ -103,7 +103,7 @@ async def _lookup(image: str, engine: Lookup, login: str) -> RegistryResult:
     try:
         await engine.call("GET", path, headers={"X-Registry-Auth": login}, timeout=_REGISTRY_TIMEOUT)
     except BackendError as failure:
-        # The status does not tell: a proxy in front of the engine may return 403 or 404 too.
+        # The status is ambiguous: a proxy in front of the engine may return 403 or 404 too.
         if isinstance(failure, ApiError) and _DENIED.search(failure.original):
             return RegistryResult.DENIED
         return RegistryResult.MISSING if _MISSING.search(failure.original) else RegistryResult.UNKNOWN

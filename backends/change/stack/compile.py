@@ -36,7 +36,7 @@ from backends.change.stack.relay import CliRequest, docker_cli, run_docker
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job
-from backends.change.stack.validity import objections
+from backends.change.stack.validity import violations
 from backends.change.steps import Lookup, Recorder, filters, image_segments, query, segment
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
@@ -376,7 +376,7 @@ def _check_values(
     for call in writes:
         kind, body = call.path.split("/")[1].removesuffix("s"), as_object(call.body)
         name = str(body.get("Name")).removeprefix(f"{request.name}_" if kind == "service" else "")
-        for each in objections(kind, body, api_version, ingress):
+        for each in violations(kind, body, api_version, ingress):
             errors.append(replace(locate(f"{kind} {name}: {each.message}", each.key), suggestion=each.suggestion))
     if errors:
         raise BadCommand(*sorted(errors, key=lambda error: error.file.line if error.file else 0))

@@ -15,7 +15,7 @@ from pathlib import Path
 import yaml
 
 from backends.change.cli.flag_error import FilePosition, FlagError, did_you_mean
-from backends.change.stack.yaml_tree import entry_at, follow, matching_keys, member, pairs, scalars
+from backends.change.stack.yaml_tree import LOADER, entry_at, follow, matching_keys, member, members, scalars
 from backends.quoting import command_line
 from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 from backends.state.wording import listing
@@ -58,20 +58,18 @@ _VALUE_ERROR = re.compile(
 _BAD_VOLUME = re.compile(
     r"'Volumes\[(?P<index>\d+)\]':? invalid (?:empty volume spec|spec: (?P<spec>.*?): (?:empty section|too many))"
 )
-#: Service keys, for "did you mean" suggestions.
-_SERVICE_KEYS = (
+#: The keys of a stack file, for "did you mean" suggestions.
+TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
+SERVICE_KEYS = (
     *("build", "cap_add", "cap_drop", "command", "configs", "container_name", "credential_spec", "depends_on"),
     *("deploy", "dns", "dns_search", "domainname", "entrypoint", "env_file", "environment", "expose", "extra_hosts"),
     *("healthcheck", "hostname", "image", "init", "isolation", "labels", "logging", "networks", "ports", "read_only"),
     *("secrets", "stdin_open", "stop_grace_period", "stop_signal", "sysctls", "tmpfs", "tty", "ulimits", "user"),
     *("volumes", "working_dir"),
 )
-#: libyaml reads a large file many times faster.
-LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
 #: Maximum characters shown of a line or a CLI message, which may quote a whole value.
 _MAX_SHOWN = 1000
 _MAX_WARNINGS = 50
-_TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
 
 
 @dataclass(frozen=True)
@@ -174,7 +172,7 @@ def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]
     def interpolated(use: re.Match[str]) -> str:
         return use[0] if use["more"] else environ.get(use["bare"] or use["name"] or "", "")
 
-    for _, service in pairs(member(root, "services")):
+    for _, service in members(member(root, "services")).values():
         entry, _ = follow(service, f"volumes.{bad['index']}")
         if isinstance(entry, yaml.ScalarNode) and _VARIABLE.sub(interpolated, entry.value) == (bad["spec"] or ""):
             return entry
@@ -295,7 +293,7 @@ def _hint(named: Mapping[str, str], text: str) -> str:
     if creation := _creation_hint(text):
         return creation
     if "key" in named and "Additional property" in text:
-        near = did_you_mean(named["key"], _SERVICE_KEYS if "path" in named else _TOP_KEYS)
+        near = did_you_mean(named["key"], SERVICE_KEYS if "path" in named else TOP_KEYS)
         return near if near.startswith("did") else "remove it: docker stack does not support it"
     if "undefined" in text:
         return f"declare {named['value']} in the top-level networks, volumes, secrets or configs"
@@ -329,16 +327,17 @@ def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.
     if "value" in named:
         return next((n for n in scalars(node) if named["value"] == n.value), key if at else None)
     if "key" in named:
-        return next((k for k, _ in pairs(node) if k.value == named["key"]), None)
+        return members(node).get(named["key"], (None,))[0]
     return key if at and key is not root else None
 
 
 def _declaration(section: yaml.Node | None, name: str) -> yaml.Node | None:
     """Returns the key that declares the network, secret or config that is called ``name`` in the swarm."""
-    keys = [key for key, value in pairs(section) if name in (key.value, *(each.value for each in scalars(value)))]
-    keys += sorted((key for key, _ in pairs(section) if name.endswith(f"_{key.value}")), key=lambda k: -len(k.value))
+    pairs = members(section).values()
+    keys = [key for key, value in pairs if name in (key.value, *(each.value for each in scalars(value)))]
+    keys += sorted((key for key, _ in pairs if name.endswith(f"_{key.value}")), key=lambda k: -len(k.value))
     # The name may come from a variable.
-    keys += [key for key, value in pairs(section) if any("$" in each.value for each in scalars(value))]
+    keys += [key for key, value in pairs if any("$" in each.value for each in scalars(value))]
     return next(iter(keys), None)
 
 
@@ -391,9 +390,9 @@ def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterato
 
 def empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.Node]]:
     """Yields (service, name, YAML node) for each ``environment`` entry without a value, in mapping or list syntax."""
-    for name, service in pairs(member(root, "services")):
+    for name, service in members(member(root, "services")).values():
         environment = member(service, "environment")
-        for key, value in pairs(environment):
+        for key, value in members(environment).values():
             if value.value == "" or value.tag.endswith(":null"):
                 yield name.value, key.value, key
         for item in scalars(environment) if isinstance(environment, yaml.SequenceNode) else ():
@@ -414,5 +413,5 @@ def referenced_files(file: ComposeFile) -> Iterator[yaml.ScalarNode]:
     """
     root = file.root
     for section, key in (("services", "env_file"), ("secrets", "file"), ("configs", "file")):
-        for _, entry in pairs(member(root, section)):
+        for _, entry in members(member(root, section)).values():
             yield from scalars(member(entry, key))

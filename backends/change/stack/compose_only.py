@@ -12,12 +12,13 @@ import yaml
 
 from backends.change.cli.flag_error import FlagError
 from backends.change.stack.compose_file import ComposeFile
-from backends.change.stack.yaml_tree import all_nodes, entry_at, matching_keys, scalars
+from backends.change.stack.yaml_tree import entry_at, matching_keys, scalars, walk
 
+SERVICE_PATH = r"services\.[^.]+"
 #: The keys that only the specification has, by a pattern for the path of their parent.
-_KEYS = {
+COMPOSE_KEYS = {
     r"": "name include models",
-    r"services\.[^.]+": (
+    SERVICE_PATH: (
         "annotations attach blkio_config cgroup cpu_count cpu_percent cpu_period cpu_rt_period cpu_rt_runtime cpus "
         "develop device_cgroup_rules dns_opt gpus group_add label_file mem_reservation mem_swappiness models "
         "oom_kill_disable oom_score_adj pids_limit platform post_start pre_stop profiles provider pull_policy "
@@ -36,8 +37,8 @@ _KEYS = {
     r"networks\..+": "enable_ipv4 enable_ipv6",
     r"(secrets|configs)\..+": "content environment",
 }
-#: For these keys of a service, the CLI says only that the file has "forbidden properties".
-_FORBIDDEN = (
+#: For these keys of a service, the CLI reports only that the file has "forbidden properties".
+FORBIDDEN_KEYS = (
     *("extends", "mem_limit", "memswap_limit", "cpu_quota", "cpu_shares", "cpuset"),
     *("volume_driver", "volumes_from"),
 )
@@ -78,13 +79,13 @@ def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, s
     if root is None:
         return
     if "forbidden properties" in message or "contains unsupported options" in message:
-        for key in (key for name in _FORBIDDEN for key in matching_keys(root, ["services", "*", name])):
+        for key in (key for name in FORBIDDEN_KEYS for key in matching_keys(root, ["services", "*", name])):
             yield key, key.value, _INSTEAD.get(key.value, "")
     elif extra := re.search(r"(?:\(root\)|(\S+)) Additional property (\S+) is not allowed", message):
         parent, name = extra[1] or "", extra[2]
-        known = any(re.fullmatch(path, parent) and name in keys.split() for path, keys in _KEYS.items())
+        known = any(re.fullmatch(path, parent) and name in keys.split() for path, keys in COMPOSE_KEYS.items())
         if (known or name.startswith("x-")) and (entry := entry_at(root, f"{parent}.{name}".lstrip("."))):
-            is_nested = parent and not re.fullmatch(r"services\.[^.]+", parent)
+            is_nested = parent and not re.fullmatch(SERVICE_PATH, parent)
             yield entry[1], f"{name} in {parent}" if is_nested or not known else name, _INSTEAD.get(name, "")
     elif typed := re.search(r"(\S+) must be an? (.+)", message):
         if (entry := entry_at(root, typed[1])) and (form := _form(typed[1], entry[0], typed[2])):
@@ -136,11 +137,11 @@ def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | Non
 
 def misread_features(file: ComposeFile) -> Iterator[str]:
     """Yields the first use of each feature that docker accepts but reads differently from Compose."""
-    found: dict[str, yaml.Node] = {}
-    for node in all_nodes(file.root) if "!" in file.text or "${" in file.text else ():
+    first_uses: dict[str, yaml.Node] = {}
+    for _, node in walk(file.root, keys=True) if "!" in file.text or "${" in file.text else ():
         if node.tag in _TAGS:
-            found.setdefault(f"ignores {node.tag}, and takes what follows as an ordinary value", node)
+            first_uses.setdefault(f"ignores {node.tag}, and takes what follows as an ordinary value", node)
         elif isinstance(node.value, str) and _NESTED_VARIABLE.search(node.value.replace("$$", "")):
-            found.setdefault("does not expand a variable inside the default of another", node)
-    for problem, node in found.items():
+            first_uses.setdefault("does not expand a variable inside the default of another", node)
+    for problem, node in first_uses.items():
         yield f"Line {node.start_mark.line + 1}: the docker CLI {problem}."

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import FilePosition, FlagError
+from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError
 from backends.change.stack.compose_file import (
     ComposeFile,
     blame_missing_variables,
@@ -17,19 +17,14 @@ from backends.change.stack.compose_file import (
     variable_warnings,
 )
 from backends.change.stack.compose_only import compose_only_error, misread_features, unbuilt_image
+from backends.change.stack.env_file import read_env_file
+from backends.change.stack.interpolation import nested_substitutions
 from backends.change.stack.invisible import invisible_cause, invisible_warnings
 from backends.change.stack.requests import StackDeploy
 from backends.change.stack.yaml_tree import entry_at, scalars
 from backends.quoting import command_line
 from backends.redaction import redacted_text
 from backends.state.wording import listing
-
-#: An assignment in an env file. A quoted value may span lines.
-_ASSIGNMENT = re.compile(
-    r"""^[ \t]*+(?:export[ \t]++)?(\w++)[ \t]*+[=:][ \t]*+("(?:\\.|[^"\\])*"|'[^']*+'|[^\r\n]*+)""",
-    re.MULTILINE | re.DOTALL,
-)
-_USE = re.compile(r"\$\$|\$\{?([_a-zA-Z]\w*)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +78,7 @@ class DeployHints:
         for file in self.files:
             if error.file is not None and error.file.path == file.path:
                 line = "".join(file.text.splitlines()[error.file.line - 1 : error.file.line])
-        used = {*_USE.findall(line), *re.findall(r"^(\w+) is not set", error.message)}
+        used = {*(use.name for use in nested_substitutions(line)), *re.findall(r"^(\w+) is not set", error.message)}
         for path, names in self._unread().items():
             if relevant := [name for name in names if name in used]:
                 return replace(error, message=f"{error.message}: {_not_read(path, relevant)}", suggestion=self._offer())
@@ -129,14 +124,15 @@ def _not_read(path: str, names: Sequence[str]) -> str:
 def _assigned(path: str, env: CommandEnvironment) -> set[str]:
     """Returns the names to which an env file gives a value. Returns none if it is missing or unreadable."""
     try:
-        text = env.read_file(path).decode("utf-8-sig", "replace") if os.path.isfile(path) else ""
-    except OSError:
+        return (
+            {entry.name for entry in read_env_file(path, env).entries if entry.text} if os.path.isfile(path) else set()
+        )
+    except BadCommand:
         return set()
-    return {name for name, value in _ASSIGNMENT.findall(text) if value.strip() not in ("", '""', "''")}
 
 
 def _used(file: ComposeFile) -> Iterator[str]:
     """Yields the variables that a file interpolates, or passes on to a service."""
     for node in scalars(file.root):
-        yield from filter(None, _USE.findall(node.value))
+        yield from (use.name for use in nested_substitutions(node.value))
     yield from (name for _, name, node in empty_variables(file.root) if "=" not in node.value)

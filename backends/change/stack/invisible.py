@@ -29,11 +29,11 @@ def invisible_cause(error: FlagError, files: Sequence[ComposeFile]) -> FlagError
             continue
         line = error.file.line if error.file is not None else 0
         # A parser notices the damage on the same line or later; other errors are reported at a key above it.
-        found = [place for place in _in_syntax(file) if file.root is not None or place[0] <= line]
+        places = [place for place in _in_syntax(file) if file.root is not None or place[0] <= line]
         if line and (own := _INVISIBLE.search(file.text.splitlines()[line - 1].partition(" #")[0])):
-            found.append((line, own.start(), own[0]))
-        if found:
-            number, column, character = min(found, key=lambda place: abs(place[0] - line))
+            places.append((line, own.start(), own[0]))
+        if places:
+            number, column, character = min(places, key=lambda place: abs(place[0] - line))
             return _error(character, file.at(number, column))
     return None
 

@@ -12,7 +12,8 @@ from typing import Any
 import yaml
 
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
-from backends.change.stack.compose_file import LOADER, ComposeFile, filled_size, referenced_files
+from backends.change.stack.compose_file import ComposeFile, filled_size, referenced_files
+from backends.change.stack.yaml_tree import LOADER
 
 MAX_FILE_BYTES = 1 << 20
 #: Linux's limit for a single argument or environment variable.

@@ -22,7 +22,7 @@ from backends.state.constraints import parse_constraint
 from backends.state.wording import listing
 
 _CONSTRAINT_KEY = re.compile(r"[a-z_][a-z0-9_.-]+", re.IGNORECASE | re.ASCII)
-_CONSTRAINT_VALUE = re.compile(r"[\w:\s.*()?+\[\]\\^$|/-]+", re.ASCII)
+_CONSTRAINT_VALUE = re.compile(r"[\w:\s.*?+()\[\]\\^$|/-]+", re.ASCII)
 #: The size in bytes from which content is refused. Engines before Docker 23 refuse a config of 500 KiB too.
 _TOO_LARGE = {"secret": 500 << 10, "config": 1000 << 10}
 #: A Go template's action. Group 2 is empty if it is not closed.
@@ -39,7 +39,7 @@ _PROPAGATIONS = ("private", "rprivate", "shared", "rshared", "slave", "rslave")
 
 
 @dataclass(frozen=True, slots=True)
-class Objection:
+class Violation:
     """A reason for which the engine would refuse an object."""
 
     key: str
@@ -48,7 +48,7 @@ class Objection:
     suggestion: str
 
 
-def objections(kind: str, spec: Spec, api_version: str = "", ingress: str = "ingress") -> Iterator[Objection]:
+def violations(kind: str, spec: Spec, api_version: str = "", ingress: str = "ingress") -> Iterator[Violation]:
     """Yields what is wrong with the body of a request that creates an object. Published ports are not checked.
 
     ``ingress`` is the name of the swarm's ingress network.
@@ -57,12 +57,12 @@ def objections(kind: str, spec: Spec, api_version: str = "", ingress: str = "ing
     is_local = kind == "network" and spec.get("Driver") != "overlay"
     for problem in () if is_local else (check_data_name if kind in _TOO_LARGE else check_name)(name, ""):
         fix = "shorten it, or the name of the stack" if len(name) > 63 else problem.suggestion
-        yield Objection("", f"{problem.message}: {name}", fix)
+        yield Violation("", f"{problem.message}: {name}", fix)
     if kind == "service":
         for check in (_constraints, _resources, _policies, _targets, _references, _templates):
             yield from check(spec)
         if any(each.get("Target") == ingress for each in nested(spec, "TaskTemplate", "Networks") or ()):
-            yield Objection(
+            yield Violation(
                 "networks", f"a service cannot join the ingress network {ingress}", "publish a port instead"
             )
     elif kind == "network":
@@ -71,33 +71,33 @@ def objections(kind: str, spec: Spec, api_version: str = "", ingress: str = "ing
         size, limit = len(base64.b64decode(spec.get("Data") or "")), _TOO_LARGE[kind]
         if not 0 < size < limit:
             problem_text = "is too large" if size else "is empty"
-            yield Objection("", f"its content {problem_text}", f"use at least 1 byte and less than {limit >> 10} KiB")
+            yield Violation("", f"its content {problem_text}", f"use at least 1 byte and less than {limit >> 10} KiB")
 
 
-def _constraints(spec: Spec) -> Iterator[Objection]:
+def _constraints(spec: Spec) -> Iterator[Violation]:
     for index, text in enumerate(nested(spec, "TaskTemplate", "Placement", "Constraints") or ()):
         key, constraint = f"deploy.placement.constraints.{index}", parse_constraint(text)
         if constraint is None:
             meant = f"node.role=={text}" if text in ("manager", "worker") else re.sub(r"\s*=\s*", "==", text, count=1)
             example = meant if "==" in meant else "KEY==VALUE, such as node.role==worker"
-            yield Objection(key, f'the constraint "{text}" has no operator, == or !=', f"write {example}")
+            yield Violation(key, f'the constraint "{text}" has no operator, == or !=', f"write {example}")
         elif not _CONSTRAINT_KEY.fullmatch(constraint.key):
-            yield Objection(key, f'the constraint "{text}" has an invalid key', "use a key such as node.labels.NAME")
+            yield Violation(key, f'the constraint "{text}" has an invalid key', "use a key such as node.labels.NAME")
         elif not _CONSTRAINT_VALUE.fullmatch(constraint.value):
             fix = "write one value, without quotes, commas or =" if constraint.value else "add a value"
-            yield Objection(key, f'the constraint "{text}" has an invalid value', fix)
+            yield Violation(key, f'the constraint "{text}" has an invalid value', fix)
 
 
-def _resources(spec: Spec) -> Iterator[Objection]:
+def _resources(spec: Spec) -> Iterator[Violation]:
     for section in ("Limits", "Reservations"):
         values, key = as_object(nested(spec, *RESOURCES, section)), f"deploy.resources.{section.lower()}"
         if (cpus := values.get("NanoCPUs")) and cpus < 1e6:
-            yield Objection(f"{key}.cpus", "cpus must be at least 0.001", "use a value such as 0.5")
+            yield Violation(f"{key}.cpus", "cpus must be at least 0.001", "use a value such as 0.5")
         if (memory := values.get("MemoryBytes")) and memory < 4 << 20:
-            yield Objection(f"{key}.memory", f"memory is {memory} bytes, less than 4 MiB", "use a value such as 512M")
+            yield Violation(f"{key}.memory", f"memory is {memory} bytes, less than 4 MiB", "use a value such as 512M")
 
 
-def _policies(spec: Spec) -> Iterator[Objection]:
+def _policies(spec: Spec) -> Iterator[Violation]:
     restart = as_object(nested(spec, "TaskTemplate", "RestartPolicy"))
     choices: list[tuple[str, str | None, tuple[str, ...]]] = [
         ("deploy.restart_policy.condition", restart.get("Condition"), ("none", "on-failure", "any")),
@@ -110,26 +110,26 @@ def _policies(spec: Spec) -> Iterator[Objection]:
         if section == "Update":
             durations += [(f"{key}.{field.lower()}", config.get(field)) for field in ("Delay", "Monitor")]
             if not 0 <= (config.get("MaxFailureRatio") or 0) <= 1:
-                yield Objection(f"{key}.max_failure_ratio", "max_failure_ratio is out of range", "use 0 to 1")
+                yield Violation(f"{key}.max_failure_ratio", "max_failure_ratio is out of range", "use 0 to 1")
             if config and any(mode.endswith("Job") for mode in as_object(spec.get("Mode"))):
-                yield Objection(key, "a job cannot have an update_config", "remove it")
+                yield Violation(key, "a job cannot have an update_config", "remove it")
     for index, mount in enumerate(nested(spec, *CONTAINER, "Mounts") or ()):
         choices.append(
             (f"volumes.{index}.bind.propagation", nested(mount, "BindOptions", "Propagation"), _PROPAGATIONS)
         )
     for key, value, allowed in choices:
         if value and value not in allowed:
-            yield Objection(key, f'"{value}" is not a valid {key.rpartition(".")[2]}', choose_from(listing(allowed, 6)))
+            yield Violation(key, f'"{value}" is not a valid {key.rpartition(".")[2]}', choose_from(listing(allowed, 6)))
     for key, value in durations:
         if value and value < 0:
-            yield Objection(key, f"{key.rpartition('.')[2]} cannot be negative", "use a value such as 10s")
+            yield Violation(key, f"{key.rpartition('.')[2]} cannot be negative", "use a value such as 10s")
     for field in ("Interval", "Timeout", "StartPeriod", "StartInterval"):
         if (value := nested(spec, *CONTAINER, "Healthcheck", field)) and value < 1e6:
             name = field.replace("Start", "start_").lower()
-            yield Objection(f"healthcheck.{name}", f"{name} must be at least 1ms", "use a value such as 10s")
+            yield Violation(f"healthcheck.{name}", f"{name} must be at least 1ms", "use a value such as 10s")
 
 
-def _targets(spec: Spec) -> Iterator[Objection]:
+def _targets(spec: Spec) -> Iterator[Violation]:
     for field, key in (("Mounts", "volumes"), ("Secrets", "secrets"), ("Configs", "configs")):
         seen: set[str] = set()
         for index, entry in enumerate(nested(spec, *CONTAINER, field) or ()):
@@ -137,20 +137,20 @@ def _targets(spec: Spec) -> Iterator[Objection]:
             if target and target in seen:
                 # The CLI sorts secrets and configs.
                 where = f"{key}.{index}" if field == "Mounts" else key
-                yield Objection(where, f"two {key} have the target {target}", "use each target once")
+                yield Violation(where, f"two {key} have the target {target}", "use each target once")
             seen.add(target)
 
 
-def _references(spec: Spec) -> Iterator[Objection]:
+def _references(spec: Spec) -> Iterator[Violation]:
     image = str(nested(spec, *CONTAINER, "Image") or "")
     if problem := reference_error(image):  # only recent CLIs check this
-        yield Objection("image", f'"{image}" is not a valid image: {problem}', "use lower case, such as nginx:1.27")
+        yield Violation("image", f'"{image}" is not a valid image: {problem}', "use lower case, such as nginx:1.27")
     credentials = as_object(nested(spec, *CONTAINER, "Privileges", "CredentialSpec"))
     if sum(map(bool, credentials.values())) > 1:
-        yield Objection("credential_spec", "credential_spec has several sources", "keep one of them")
+        yield Violation("credential_spec", "credential_spec has several sources", "keep one of them")
 
 
-def _templates(spec: Spec) -> Iterator[Objection]:
+def _templates(spec: Spec) -> Iterator[Violation]:
     container = as_object(nested(spec, *CONTAINER))
     texts = [("hostname", "hostname", container.get("Hostname") or "")]
     for name, _, value in (entry.partition("=") for entry in container.get("Env") or ()):
@@ -160,7 +160,7 @@ def _templates(spec: Spec) -> Iterator[Objection]:
     for key, subject, text in texts:
         if not _may_expand(text, as_object(spec.get("Labels"))):
             message = f"Swarm reads {{{{ in {subject} as a template, and cannot expand it"
-            yield Objection(key, message, 'write {{"{{"}} for a literal {{, or use a field such as {{.Task.Slot}}')
+            yield Violation(key, message, 'write {{"{{"}} for a literal {{, or use a field such as {{.Task.Slot}}')
 
 
 def _may_expand(text: str, labels: Spec) -> bool:
@@ -179,11 +179,11 @@ def _may_expand(text: str, labels: Spec) -> bool:
     return True
 
 
-def _subnets(spec: Spec, api_version: str) -> Iterator[Objection]:
+def _subnets(spec: Spec, api_version: str) -> Iterator[Violation]:
     allows_host_bits = requires_newer_api("1.44", api_version)
     for index, config in enumerate(nested(spec, "IPAM", "Config") or ()):
         subnet = str(config.get("Subnet", ""))
         try:
             ipaddress.ip_network(subnet if "/" in subnet else "", strict=not allows_host_bits)
         except ValueError:
-            yield Objection(f"ipam.config.{index}", f'"{subnet}" is not a subnet', "use a value such as 10.20.0.0/24")
+            yield Violation(f"ipam.config.{index}", f'"{subnet}" is not a subnet', "use a value such as 10.20.0.0/24")

@@ -1,21 +1,93 @@
-"""Looks up keys and values in a parsed YAML file, whose nodes know their lines."""
+"""Parses YAML into nodes that know their lines, and looks up keys and values in them."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 import yaml
 
+#: libyaml reads a large file many times faster.
+LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
+KeyPath = tuple[str | int, ...]
 
-def pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]]:
-    """Yields a mapping's own (key, value) pairs, then those from YAML merge keys."""
+
+def parse_documents(text: str) -> list[yaml.Node]:
+    """Unlike ``yaml.compose_all``, allows an anchor to be redefined. Only explicit tags are kept."""
+    documents: list[yaml.Node] = []
+    parents: list[yaml.Node] = []
+    anchors: dict[str | None, yaml.Node] = {}
+    for event in yaml.parse(text, LOADER):
+        node: yaml.Node
+        # The stubs give libyaml's marks a type of their own.
+        start: Any = event.start_mark
+        end: Any = event.end_mark
+        if isinstance(event, yaml.ScalarEvent):
+            is_null = not event.style and event.value in ("", "~", "null", "Null", "NULL")
+            tag = event.tag or ("null" if is_null else "")
+            node = anchors[event.anchor] = yaml.ScalarNode(tag, event.value, start, end)
+        elif isinstance(event, yaml.CollectionStartEvent):
+            kind = yaml.MappingNode if isinstance(event, yaml.MappingStartEvent) else yaml.SequenceNode
+            anchors[event.anchor] = kind(event.tag or "", [], start, end)
+            parents.append(anchors[event.anchor])
+            continue
+        elif isinstance(event, yaml.CollectionEndEvent):
+            node = parents.pop()
+            if isinstance(node, yaml.MappingNode):
+                node.value = list(zip(node.value[::2], node.value[1::2], strict=True))
+        elif isinstance(event, yaml.AliasEvent):
+            if event.anchor not in anchors:
+                raise yaml.MarkedYAMLError(problem="found undefined alias", problem_mark=start)
+            node = anchors[event.anchor]
+        else:
+            continue
+        (parents[-1].value if parents else documents).append(node)
+    return documents
+
+
+def members(node: yaml.Node | None) -> dict[str, tuple[yaml.Node, yaml.Node]]:
+    """Returns the key and the value of each member of a mapping: its own, then those from merge keys."""
     if not isinstance(node, yaml.MappingNode):
-        return
-    yield from ((key, value) for key, value in node.value if isinstance(key.value, str) and key.value != "<<")
-    for key, value in node.value:
-        if key.value == "<<":
-            for source in value.value if isinstance(value, yaml.SequenceNode) else [value]:
-                yield from pairs(source)
+        return {}
+    pairs = {key.value: (key, value) for key, value in node.value if isinstance(key.value, str)}
+    if pairs.pop("<<", None):
+        for source in (source for key, value in node.value if key.value == "<<" for source in entries(value)):
+            pairs |= {name: pair for name, pair in members(source).items() if name not in pairs}
+    return pairs
+
+
+def member(node: yaml.Node | None, name: str) -> yaml.Node | None:
+    pair = members(node).get(name)
+    return pair[1] if pair else None
+
+
+def entries(node: yaml.Node | None) -> list[yaml.Node]:
+    """Returns the items of a list. A single value counts as a list of one."""
+    if node is None or node.tag in ("null", "!reset"):
+        return []
+    return list(node.value) if isinstance(node, yaml.SequenceNode) else [node]
+
+
+def text_of(node: yaml.Node | None) -> str:
+    return str(node.value) if isinstance(node, yaml.ScalarNode) and node.tag != "null" else ""
+
+
+def walk(node: yaml.Node | None, path: KeyPath = (), *, keys: bool = False) -> Iterator[tuple[KeyPath, yaml.Node]]:
+    """Yields a node and all values below it, each with its path. With ``keys``, each key precedes its value."""
+    if node is not None:
+        yield path, node
+    if isinstance(node, yaml.SequenceNode):
+        for index, item in enumerate(node.value):
+            yield from walk(item, (*path, index), keys=keys)
+    elif isinstance(node, yaml.MappingNode):
+        for name, (key, value) in members(node).items():
+            if keys:
+                yield (*path, name), key
+            yield from walk(value, (*path, name), keys=keys)
+
+
+def scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
+    return (each for _, each in walk(node, keys=True) if isinstance(each, yaml.ScalarNode))
 
 
 def follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
@@ -31,7 +103,7 @@ def follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
                 break
             node = key = node.value[int(index)]
             continue
-        fits = [(k, v) for k, v in pairs(node) if path == k.value or path.startswith(f"{k.value}.")]
+        fits = [pair for name, pair in members(node).items() if f"{path}.".startswith(f"{name}.")]
         if not fits:
             break
         key, node = max(fits, key=lambda pair: len(pair[0].value))
@@ -45,20 +117,12 @@ def matching_keys(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
     Case and underscores are ignored, because docker CLI errors use Go field names: ``StopSignal`` matches
     ``stop_signal``.
     """
-    for key, value in pairs(node):
+    for key, value in members(node).values():
         if path[0] == "*" or key.value.replace("_", "").lower() == path[0].replace("_", "").lower():
             if len(path) == 1:
                 yield key
             else:
                 yield from matching_keys(value, path[1:])
-
-
-def scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
-    return (each for each in all_nodes(node) if isinstance(each, yaml.ScalarNode))
-
-
-def member(node: yaml.Node | None, name: str) -> yaml.Node | None:
-    return next((value for key, value in pairs(node) if key.value == name), None)
 
 
 def entry_at(root: yaml.Node | None, path: str) -> tuple[yaml.Node, yaml.Node] | None:
@@ -70,12 +134,3 @@ def entry_at(root: yaml.Node | None, path: str) -> tuple[yaml.Node, yaml.Node] |
     is_named = isinstance(key.value, str) and f".{path}".endswith(f".{key.value}")
     is_item = isinstance(parent, yaml.SequenceNode) and node in parent.value
     return (node, key) if is_named or is_item else None
-
-
-def all_nodes(node: yaml.Node | None) -> Iterator[yaml.Node]:
-    """Yields a node and all keys and values below it, in the order of the file."""
-    if node is not None:
-        yield node
-        for child in () if isinstance(node, yaml.ScalarNode) else node.value:
-            for part in child if isinstance(child, tuple) else (child,):
-                yield from all_nodes(part)

@@ -45,7 +45,7 @@ def service(container=None, name="web", **task):
     return {"Name": f"shop_{name}", "Labels": {STACK_LABEL: "shop"}, "TaskTemplate": template, "Mode": {"Global": {}}}
 
 
-async def check(*specs, manager=None, worker=None, resolves=False, state="ready", exists=False):
+async def check(*specs, manager=None, worker=None, resolves=False, exists=False, **node):
     """Returns the warnings. Without ``worker``, that node cannot be reached."""
 
     async def engine_of(_):
@@ -55,7 +55,7 @@ async def check(*specs, manager=None, worker=None, resolves=False, state="ready"
 
     nodes = {
         "mgr": Node(id="mgr", hostname="m1", role="manager", state="ready", os="linux", memory=1 << 30),
-        "w": Node(id="w", hostname="w1", state=state, memory=1 << 30),
+        "w": Node(id="w", hostname="w1", os="linux", memory=1 << 30, **{"state": "ready", **node}),
     }
     compiled = Compiled(
         parse_line(f"docker stack deploy --resolve-image {'always' if resolves else 'never'} -c s.yml shop"),
@@ -89,6 +89,27 @@ async def test_all_certain_failures_are_reported_at_their_keys():
     assert "docker node update --label-add disk=ssd" in errors[0].suggestion
 
 
+@pytest.mark.parametrize(
+    ("spec", "message", "key"),
+    [
+        (service({"Mounts": [{"Type": "volume", "Target": "data"}]}), "data is not an absolute path", "volumes.0"),
+        (service() | {"EndpointSpec": {"Ports": [{"TargetPort": 65536}]}}, "65536 is not a port", "ports"),
+        (service() | {"EndpointSpec": {"Ports": [{"TargetPort": 1, "PublishedPort": 70000}]}}, "70000", "ports"),
+    ],
+)
+async def test_a_value_with_which_no_task_starts_is_refused(spec, message, key):
+    with pytest.raises(BadCommand, match=message) as refusal:
+        await check(spec)
+    assert [error.file.path for error in refusal.value.errors] == [key]
+
+
+@pytest.mark.parametrize("node", [{"state": "down"}, {"availability": "drain"}])
+async def test_an_unavailable_node_may_have_a_bind_source(node):
+    assert "/srv does not exist on m1," in await check(service(BIND), **node)
+    with pytest.raises(BadCommand, match="does not exist on any node"):
+        await check(service(BIND, Placement={"Constraints": ["node.role==manager"]}), **node)
+
+
 async def test_a_node_that_is_down_may_return():
     assert "will wait" in await check(service(Placement={"Constraints": ["node.role==worker"]}), state="down")
 
@@ -113,7 +134,7 @@ async def test_a_private_image_needs_the_flag(monkeypatch):
     assert "add --with-registry-auth" in await check(service(), manager=NodeEngine(False, DENIED), resolves=True)
 
 
-async def test_each_question_is_asked_once_and_local_images_need_no_registry():
+async def test_each_request_is_sent_once_and_local_images_need_no_registry():
     manager, specs = NodeEngine(True), [service(BIND, f"s{n}") for n in range(100)]
     assert not await check(*specs, manager=manager, worker=NodeEngine(True), resolves=True)
     assert sorted(manager.calls) == ["/containers/create", "/images/app:1/json"]

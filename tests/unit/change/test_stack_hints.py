@@ -1,4 +1,4 @@
-"""What ``docker stack deploy`` says about files that were written for Compose, and about invalid new objects."""
+"""What ``docker stack deploy`` reports about files that were written for Compose, and about invalid new objects."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.stack.compose_file import ComposeFile
 from backends.change.stack.hints import DeployHints
-from backends.change.stack.validity import objections
+from backends.change.stack.validity import violations
 
 SERVICE = "services:\n  a:\n    image: x\n    "
 OFFER = "run dnet-tui deploy -c s.yml shop (:deploy in the UI)"
@@ -98,9 +98,9 @@ def test_an_invisible_character_is_named(tmp_path, text, message, name, line):
 
 
 def test_invisible_characters_in_texts_and_comments_are_ignored(tmp_path):
-    found = hints(tmp_path, f"{SERVICE}command: |\n      \u00a0b\n    ports: 80 #\u00a0c")
-    assert found.error("services.a.ports must be a list").message == "services.a.ports must be a list"
-    assert list(found.warnings()) == []
+    file_hints = hints(tmp_path, f"{SERVICE}command: |\n      \u00a0b\n    ports: 80 #\u00a0c")
+    assert file_hints.error("services.a.ports must be a list").message == "services.a.ports must be a list"
+    assert list(file_hints.warnings()) == []
 
 
 @pytest.mark.parametrize("line", ["command: !reset null", "user: ${A:-${B:-c}}", "labels:\n      \u00a0b: c"])
@@ -143,7 +143,7 @@ def spec(container=None, **task):
     ],
 )
 def test_a_service_that_the_engine_would_refuse(body, key):
-    assert [each.key for each in objections("service", body)] == [key]
+    assert [each.key for each in violations("service", body)] == [key]
 
 
 @pytest.mark.parametrize(
@@ -151,4 +151,4 @@ def test_a_service_that_the_engine_would_refuse(body, key):
     ['{{"{{"}}.Name}}', "{{.Node.Hostname}}", '{{index .Service.Labels "a.b"}}', "{{with .Task}}{{.Slot}}{{end}}"],
 )
 def test_a_valid_template_is_accepted(value):
-    assert list(objections("service", spec({"Env": [f"A={value}"]}))) == []
+    assert list(violations("service", spec({"Env": [f"A={value}"]}))) == []

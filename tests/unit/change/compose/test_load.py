@@ -11,7 +11,8 @@ import pytest
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
 from backends.change.compose import program
-from backends.change.compose.load import find_files, load_project
+from backends.change.compose.discovery import find_files
+from backends.change.compose.load import load_project
 from tests.lab.engines import compose_programs
 
 WEB = "services:\n  web:\n    image: nginx\n"
@@ -205,11 +206,11 @@ command: [run, --password, "${Z}"]""",
         """
     files = {"compose.yaml": text, ".env": b"\xef\xbb\xbf" + dedent(env).replace("\n", "\r\n").encode()}
     project = await folder.load(files, shell={"SHADOWED": "shell", "PASSED": "p"})
-    found = variables(project)
-    assert found["SHADOWED"] == ("shell", "the shell, which overrides .env, line 2")
-    assert (found["MISSING"], found["PASSED"]) == (("", "not set"), ("p", "the shell"))
-    assert found["LEVEL"] == found["INNER"] == ("info", "the default in compose.yaml, line 5")
-    assert (found["X"], found["DERIVED"]) == (("***", ".env, line 5"), ("x/***", ".env, line 9"))
+    by_name = variables(project)
+    assert by_name["SHADOWED"] == ("shell", "the shell, which overrides .env, line 2")
+    assert (by_name["MISSING"], by_name["PASSED"]) == (("", "not set"), ("p", "the shell"))
+    assert by_name["LEVEL"] == by_name["INNER"] == ("info", "the default in compose.yaml, line 5")
+    assert (by_name["X"], by_name["DERIVED"]) == (("***", ".env, line 5"), ("x/***", ".env, line 9"))
     assert project.model["services"]["web"]["environment"]["DB_PASSWORD"] == "hunter$1"
     assert project.environment == {"CONTENT": "hunter4"}
     assert [text.partition(":")[0] for text in project.warnings] == [

@@ -19,8 +19,8 @@ from backends.errors import NotFound
 from tests.bench.compose_corpus import differences
 
 ENGINES = Path(os.environ.get("DNET_LAB_ENGINES") or "/var/cache/dnet-tui-lab")
-FOUND = (shutil.which("docker"), ENGINES / "old/usr/bin/docker", ENGINES / "cli/bin/docker")
-CLIS = [str(path) for path in FOUND if path and os.access(path, os.X_OK)]
+CANDIDATES = (shutil.which("docker"), ENGINES / "old/usr/bin/docker", ENGINES / "cli/bin/docker")
+CLIS = [str(path) for path in CANDIDATES if path and os.access(path, os.X_OK)]
 try:
     COMPOSE = compose_program(CommandEnvironment())
 except BadCommand:
@@ -233,6 +233,17 @@ async def test_compose_keys_reach_the_spec_or_are_noted(tmp_path, cli):
         assert bool(value) != (key in noted), key
 
 
+@pytest.mark.parametrize("cli", CLIS)
+async def test_a_cluster_spec_is_passed_on(tmp_path, cli):
+    spec = {"group": "g", "access_mode": {"block_volume": {}}, "capacity_range": None}
+    mounts = [{"type": "volume", "source": "csi", "target": "/a:b/"}]
+    volumes = {"csi": {"driver": "d", "x-cluster-spec": spec}}
+    text = json.dumps({"version": "3.8", "services": {"web": {"image": "a", "volumes": mounts}}, "volumes": volumes})
+    file = await translated(tmp_path, text, cli)
+    assert json.loads(file.text)["volumes"]["csi"]["x-cluster-spec"] == spec
+    assert list(differences(await requests(tmp_path, file.text, cli), await requests(tmp_path, text, cli))) == []
+
+
 async def test_notes_are_short_and_at_their_lines(tmp_path):
     file = await translated(tmp_path, COMPOSE_FILE)
     by_cli = ("web: healthcheck.start_interval", "web: subpath", "web: driver_opts")
@@ -312,6 +323,15 @@ async def test_an_unknown_key_is_noted(tmp_path):
     project.model["future"] = 1
     keys = {note.key for note in translate(project, env).notes}
     assert keys == {"future", "web: future", "web: deploy.placement.future"}
+
+
+async def test_a_subpath_of_an_image_is_refused(tmp_path):
+    (tmp_path / "compose.yaml").write_text("services: {web: {image: a}}")
+    env = environment(tmp_path)
+    project = await load_project((), (), (), "shop", env)
+    project.model["services"]["web"]["volumes"] = [{"type": "image", "source": "b", "image": {"subpath": "c"}}]
+    with pytest.raises(BadCommand, match="subpath of an image"):
+        translate(project, env)
 
 
 async def test_every_error_has_its_line_and_a_fix(tmp_path):

@@ -32,11 +32,11 @@ class Substitution:
 def substitutions(text: str) -> Iterator[Substitution]:
     """Yields the outermost variables of ``text``."""
     end = 0
-    while found := _START.search(text, end):
-        end = found.end()
-        if found["bare"]:
-            yield Substitution(found["bare"], found.start(), end)
-        elif found["name"]:
+    while match := _START.search(text, end):
+        end = match.end()
+        if match["bare"]:
+            yield Substitution(match["bare"], match.start(), end)
+        elif match["name"]:
             depth = 1
             for brace in _BRACE.finditer(text, end):
                 depth += 1 if brace[0] == "{" else -1
@@ -44,7 +44,7 @@ def substitutions(text: str) -> Iterator[Substitution]:
                     break
             else:
                 return
-            yield Substitution(found["name"], found.start(), brace.end(), found["operator"], text[end : brace.start()])
+            yield Substitution(match["name"], match.start(), brace.end(), match["operator"], text[end : brace.start()])
             end = brace.end()
 
 

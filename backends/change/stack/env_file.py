@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, refuse
-from backends.change.compose.interpolation import estimated
+from backends.change.stack.interpolation import estimated
 from backends.change.stack.limits import MAX_FILE_BYTES, MAX_VALUE_BYTES
 from backends.redaction import HIDDEN
 
@@ -22,7 +22,7 @@ _ENTRY = re.compile(
 )
 _BLANK = re.compile(r"(?>(?:\s++|#[^\n]*+)*)")
 _OPEN_QUOTE = re.compile(r"""(?:export[ \t]++)?([\w.\[\]-]++)[ \t]*+[=:][ \t]*+(["'])""")
-#: What Compose would misread without a word. Comments may have any encoding.
+#: What Compose would silently misread. Comments may have any encoding.
 _UNREADABLE = (
     (
         re.compile(r"\x00|^(?![ \t]*+#)(?>(?:(?! #)[^\n\ufffd])*)\ufffd", re.MULTILINE),
@@ -79,8 +79,8 @@ def read_env_file(path: str, env: CommandEnvironment) -> EnvFile:
         raise refuse(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", "env-file", "put large values into a config")
     text = content.decode("utf-8-sig", errors="replace")
     for pattern, message, fix in _UNREADABLE:
-        if found := pattern.search(text):
-            position = FilePosition(path, line := text.count("\n", 0, found.start()) + 1, 0, (HIDDEN,) * line)
+        if match := pattern.search(text):
+            position = FilePosition(path, line := text.count("\n", 0, match.start()) + 1, 0, (HIDDEN,) * line)
             raise BadCommand(FlagError(message, "env-file", suggestion=fix, file=position))
     entries: list[EnvEntry] = []
     end, counted, line = 0, 0, 1
