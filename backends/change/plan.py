@@ -141,7 +141,10 @@ class Plan(PlanSummary):
     @property
     def requests(self) -> list[dict[str, Json]]:
         """The exact API requests, in order, as ``[{"method", "path", "body"}]``."""
-        return [step.as_json() for step in self.steps]
+        stack = self.compiled.stack if self.compiled is not None else None
+        return [
+            (step if stack is None else replace(step, body=stack.masked(step.body))).as_json() for step in self.steps
+        ]
 
 
 async def plan(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from backends.change.cli.flag_error import FilePosition
 
@@ -54,11 +55,13 @@ class StackChange:
     """The state before the command, if no revision has it. It is recorded first, as revision ``number - 1``."""
     undo: int = 0
     """The revision that restores the state before the command; 0 if there is none."""
+    last_good: int = 0
+    """The newest revision, up to the baseline, that is not known to be broken; 0 if there is none."""
     action: str = ""
     """What the revision says about its cause: ``deploy``, ``rollback to 3``."""
     depends_on: DependsOn = field(default_factory=dict)
     declared: Mapping[str, str] = field(default_factory=dict)
-    """See ``Revision.declared``."""
+    """See ``RevisionData.declared``."""
     facts: tuple[tuple[str, str], ...] = ()
     """Rows for the plan, as (label, text) pairs."""
     cautions: tuple[str, ...] = ()
@@ -66,3 +69,13 @@ class StackChange:
     variables: tuple[Variable, ...] = ()
     locate: Callable[..., FilePosition | None] = field(default=lambda *_: None, compare=False, repr=False)
     """Finds a key of a service in the Compose files: ``locate("shop_web", "image")``."""
+    mask: Callable[[str], str] = field(default=str, compare=False, repr=False)
+    """Replaces the values of the project's secret variables in a text with ``***``."""
+
+    def masked(self, value: Any) -> Any:
+        """Applies ``mask`` to each string in a JSON value."""
+        if isinstance(value, dict):
+            return {key: self.masked(member) for key, member in value.items()}
+        if isinstance(value, list):
+            return [self.masked(member) for member in value]
+        return self.mask(value) if isinstance(value, str) else value

@@ -1,4 +1,4 @@
-"""Deploying a Compose project in the app: the form, the plan, errors in files and the way back."""
+"""Deploying a Compose project in the app: the form, the plan, errors in files and rollbacks."""
 
 import os
 import shutil

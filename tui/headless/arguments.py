@@ -337,7 +337,18 @@ DOCKER_LINES = ("plan", "do")
 #: Sub-commands that take a name, and then a command to run there.
 RUNNING = ("exec", "run")
 #: Commands whose positional arguments may be mixed with options.
-_MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion", "recover")
+_MIXED: tuple[str, ...] = (
+    "stats",
+    "flows",
+    "trace",
+    "capture",
+    "check",
+    "compose",
+    "cp",
+    "forward",
+    "completion",
+    "recover",
+)
 _MIXED += ("revisions", *STACK_COMMANDS)
 
 _DURATION = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")

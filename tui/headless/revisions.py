@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from backends.api import Json
 from backends.change.cli.flag_error import BadCommand
 from backends.change.deploy.rollback import chosen_revision
 from backends.change.diagnostic import with_suggestion
 from backends.change.plan_summary import DeployAction, ServiceChange
+from backends.change.stack.drift import drift_of
 from backends.change.stack.revisions import Revision, RevisionStatus, StackState, differences, read_stack
 from backends.errors import BackendError
 from backends.model import Kind
@@ -49,7 +50,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if not state.revisions:
         plain.print_message(f"{stack} has no revisions; dnet-tui records one with each deploy")
     elif args.json:
-        for revision, changes in _history(state):
+        for revision in state.revisions:
+            changes = state.changes_of(revision)
             plain.record(_record(state, revision, changes))
     else:
         _show_table(state, connection.style)
@@ -87,18 +89,10 @@ def _compare(state: StackState, revisions: Sequence[Revision], as_json: bool) ->
         plain.write(clean(f"{state.name}: no difference between revision {old.number} and {target}.") + "\n")
 
 
-def _history(state: StackState) -> Iterator[tuple[Revision, _Changes | None]]:
-    """Yields each revision with its changes; ``None`` if it or its predecessor is unreadable or no longer kept."""
-    specs = {revision.number: revision.data.services for revision in state.revisions if not revision.problem}
-    for revision in state.revisions:
-        is_first = revision.number == 1 and revision.status != RevisionStatus.FOUND
-        before = {} if is_first else specs.get(revision.number - 1)
-        yield revision, None if before is None or revision.problem else differences(before, revision.data.services)
-
-
 def _show_table(state: StackState, style: plain.Style) -> None:
     now, rows = time.time(), list[list[Line]]()
-    for revision, changes in _history(state):
+    for revision in state.revisions:
+        changes = state.changes_of(revision)
         words = (
             (str(revision.number), ""),
             ("*" if revision is state.newest else "", "bold"),
@@ -109,9 +103,14 @@ def _show_table(state: StackState, style: plain.Style) -> None:
         cells: list[Line] = [(("_".join(text.split()) or "-", tone),) for text, tone in words]
         rows.append([*cells, ((_summary(state.name, revision, changes), "err" if revision.problem else ""),)])
     plain.table(_TITLES, rows, style, "lllr")
-    if drift := state.drift:
-        plain.write("\n")
-        _show_changes(f"Drift: changed by hand since revision {state.revisions[-1].number}:", drift)
+    drift = drift_of(state)
+    for cause, changes in (
+        ("Drift: changed by hand", drift.by_hand),
+        ("Rolled back after a failed update", drift.rolled_back),
+    ):
+        if changes:
+            plain.write("\n")
+            _show_changes(f"{cause} since revision {state.revisions[-1].number}:", changes)
 
 
 def _summary(stack: str, revision: Revision, changes: _Changes | None) -> str:
@@ -151,7 +150,7 @@ def _record(state: StackState, revision: Revision, changes: _Changes | None) -> 
         "command": redacted_text(revision.data.command),
         "problem": revision.problem,
         "changes": records(changes),
-        "drift": records(state.drift if revision is state.newest else None),
+        "drift": records(drift_of(state).by_hand if revision is state.newest and not revision.problem else None),
     }
 
 

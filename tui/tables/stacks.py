@@ -130,6 +130,6 @@ STACKS: TableSpec[Stack] = TableSpec(
     record=_record,
     cli_columns="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,
-    empty=("No stacks in this swarm yet.", "Press n to deploy one, like docker stack deploy."),
+    empty=("No stacks in this swarm yet.", "Press n to deploy one from a Compose file."),
     needs=frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONFIG}),
 )

@@ -67,7 +67,17 @@ async def load_project(
     warnings += map(mask.text, compose_warnings(messages))
     environment = _content_variables(model, values, written)
     return LoadedProject(
-        model["name"], folder, paths, model, written, environment, variables, tuple(notes), capped(warnings), inactive
+        model["name"],
+        folder,
+        paths,
+        model,
+        written,
+        environment,
+        variables,
+        tuple(notes),
+        capped(warnings),
+        inactive,
+        mask.text,
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -34,6 +34,8 @@ class LoadedProject:
     warnings: tuple[str, ...] = ()
     inactive: tuple[str, ...] = ()
     """Names of the services whose profiles are not active."""
+    mask: Callable[[str], str] = field(default=str, repr=False)
+    """Replaces the values of the project's secret variables in a text with ``***``."""
 
 
 @dataclass(frozen=True, slots=True)

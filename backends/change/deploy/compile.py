@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import re
 from dataclasses import replace
@@ -42,9 +43,11 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     request = request if request.project is not None else await load(request, env)
     project = request.project
     assert project is not None
-    file, locate = translate(project, env), partial(_located, project)
+    file, locate = await asyncio.to_thread(translate, project, env), partial(_located, project)
     services = as_object(project.model.get("services"))
     images = {str(service.get("image")) for service in services.values()}
+    # The revisions are read first, so that a deploy that ends while this one is planned is noticed.
+    state = await read_stack(recorder.engine, request.name)
     responder = await intercept(request, recorder, env, ("-",), file.text.encode(), locate, images)
     for call in responder.writes:
         content = file.contents.get((call.path.split("/")[1], str(as_object(call.body).get("Name"))))
@@ -52,7 +55,6 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
             as_object(call.body)["Data"] = base64.b64encode(content).decode()
         if call.path.startswith("/services/") and (mode := file.modes.get(str(as_object(call.body).get("Name")))):
             as_object(call.body)["Mode"] = dict(mode)
-    state = await read_stack(recorder.engine, request.name)
     rotation = Rotation(recorder, state, keeps_manual=not request.options.flag("reset-rotated"))
     responder.writes = await rotation.rewrite(responder.writes)
     # As with docker compose, a service whose profile is not active is left alone.
@@ -80,6 +82,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
         notes=tuple(note for note in notes if not note.serious),
         variables=project.variables,
         locate=locate_key,
+        mask=project.mask,
     )
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import copy
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from dataclasses import replace
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
@@ -15,8 +16,10 @@ from backends.change.stack.history import plan_revision, without_revision
 from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job, started, stopped
-from backends.change.steps import Recorder, image_segments
+from backends.change.stack_change import DependsOn
+from backends.change.steps import Lookup, Recorder, image_segments
 from backends.errors import BackendError
+from backends.model import Snapshot
 from backends.model.service import is_pinned
 from backends.state.wording import listing
 
@@ -32,29 +35,38 @@ async def _read(recorder: Recorder, stack: str) -> StackState:
     return state
 
 
-def _update_all(recorder: Recorder, state: StackState, change: Callable[[Spec], Spec]) -> None:
+def _update_all(
+    recorder: Recorder, state: StackState, change: Callable[[Spec], Spec], order: DependsOn, awaited: Collection[str]
+) -> None:
     """Jobs are left out, because any update would run them again."""
     for name, service in sorted(state.services.items()):
         if not is_job(service["Spec"]) and (after := change(service["Spec"])) != service["Spec"]:
             recorder.update("service", service, after, name)
+    _order(recorder, order, awaited)
+
+
+def _order(recorder: Recorder, depends_on: DependsOn, awaited: Collection[str]) -> None:
+    """Orders the writes. They wait only for each other, since no other service is watched."""
+    steps = in_dependency_order(recorder.steps, depends_on, awaited)
+    written = {nested(step.body, "Name") for step in steps}
+    recorder.steps = [
+        replace(step, waits_for=tuple(name for name in step.waits_for if name in written)) for step in steps
+    ]
 
 
 async def stop(request: StackStop, recorder: Recorder, env: CommandEnvironment) -> None:
     state = await _read(recorder, request.name)
-    _update_all(recorder, state, stopped)
-    recorder.steps = in_dependency_order(recorder.steps, inverted(state.data.depends_on), (STARTED, HEALTHY))
+    _update_all(recorder, state, stopped, inverted(state.data.depends_on), (STARTED, HEALTHY, COMPLETED))
 
 
 async def start(request: StackStart, recorder: Recorder, env: CommandEnvironment) -> None:
     state = await _read(recorder, request.name)
-    _update_all(recorder, state, started)
-    recorder.steps = in_dependency_order(recorder.steps, state.data.depends_on, (HEALTHY,))
+    _update_all(recorder, state, started, state.data.depends_on, (HEALTHY,))
 
 
 async def restart(request: StackRestart, recorder: Recorder, env: CommandEnvironment) -> None:
     state = await _read(recorder, request.name)
-    _update_all(recorder, state, _forced)
-    recorder.steps = in_dependency_order(recorder.steps, state.data.depends_on, (STARTED, HEALTHY))
+    _update_all(recorder, state, _forced, state.data.depends_on, (STARTED, HEALTHY, COMPLETED))
 
 
 def _forced(spec: Spec) -> Spec:
@@ -64,13 +76,25 @@ def _forced(spec: Spec) -> Spec:
     return {**spec, "TaskTemplate": {**task, "ForceUpdate": int(task.get("ForceUpdate") or 0) + 1}}
 
 
+async def with_full_names(
+    request: StackImageUpdate, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
+) -> tuple[StackImageUpdate, Snapshot]:
+    """Adds the stack's prefix to the service names that lack it."""
+    own = {service.name for service in snapshot.services.values() if service.stack == request.name}
+    names = (
+        f"{request.name}_{name}" if f"{request.name}_{name}" in own and name not in own else name
+        for name in request.services
+    )
+    return replace(request, services=tuple(names)), snapshot
+
+
 async def update_images(request: StackImageUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
     """Pins each service to the digest that its tag has now."""
     state = await _read(recorder, request.name)
-    names = [name if name in state.services else f"{request.name}_{name}" for name in request.services]
-    for typed, name in zip(request.services, names, strict=True):
+    names = request.services
+    for name in names:
         if name not in state.services:
-            raise refuse(f"{request.name} has no service {typed}", "SERVICE", did_you_mean(name, state.services))
+            raise refuse(f"{request.name} has no service {name}", "SERVICE", did_you_mean(name, state.services))
     tags = {name: _image(state.services[name]["Spec"]).partition("@")[0] for name in sorted(names or state.services)}
     pinned = [name for name in tags if _is_pinned(state.services[name]["Spec"])]
     recorder.warnings += [f"Pinned to a digest, and not updated: {listing(pinned)}."] if pinned else []
@@ -85,14 +109,16 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
             except BackendError as error:
                 return tag, error
 
-    found = dict(await asyncio.gather(*map(look_up, sorted({*tags.values()}))))
-    failures = {tag: error for tag, error in found.items() if isinstance(error, BackendError)}
+    manifests = dict(await asyncio.gather(*map(look_up, sorted({*tags.values()}))))
+    failures = {tag: error for tag, error in manifests.items() if isinstance(error, BackendError)}
     for tag, error in failures.items():
-        if names or len(failures) == len(found):
-            raise refuse(f"The registry could not be queried for {tag}: {error}", "SERVICE" if names else "STACK")
+        if names or len(failures) == len(manifests):
+            raise BackendError(
+                f"The registry could not be queried for {listing([*failures])}: {error}", hint=error.hint
+            )
         recorder.warnings.append(f"{tag} is not updated, because its registry could not be queried: {error}")
     for name, tag in tags.items():
-        service, manifest = state.services[name], as_object(found[tag])
+        service, manifest = state.services[name], as_object(manifests[tag])
         digest = nested(manifest, "Descriptor", "digest")
         if digest and f"{tag}@{digest}" != _image(service["Spec"]):
             after = copy.deepcopy(service["Spec"])
@@ -100,7 +126,7 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
             ensure_dict(after["TaskTemplate"], "Placement")["Platforms"] = platforms_of(manifest)
             recorder.update("service", service, after, name, None, await auth_headers(tag, request.options, env))
     if any(not step.reads for step in recorder.steps):
-        recorder.steps = in_dependency_order(recorder.steps, state.data.depends_on, (HEALTHY, COMPLETED))
+        _order(recorder, state.data.depends_on, (HEALTHY, COMPLETED))
         plan_revision(recorder, state, "image update", state.data.depends_on, state.data.declared)
 
 

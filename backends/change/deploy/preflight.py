@@ -211,7 +211,7 @@ def _image(
     lacking = _lacking(need, nodes, results)
     # An existing service may have stored credentials, which cannot be read.
     is_certain = reply is RegistryResult.MISSING or (reply is RegistryResult.DENIED and planned.before is None)
-    if len(lacking) == len(nodes):
+    if len(lacking) == len(planned.candidates):
         report = error if is_certain else warning
         yield report(f"{cause}, and no node that may run it has the image", suggestion=fix), ("image",)
     elif lacking:
@@ -233,4 +233,4 @@ def _unchecked(needs: Mapping[str, set[Need]], results: NodeResults, snapshot: S
             groups.setdefault(unknown, []).append(snapshot.node_name(id))
     for unknown, names in groups.items():
         things = [f"image {short_image(n.name)}" if n.kind == "image" else f"bind source {n.name}" for n in unknown]
-        yield f"Not checked on {listing(sorted(names))}, which could not be queried: {listing(things)}."
+        yield f"Not checked on {listing(sorted(names))}: {listing(things)}. That needs SSH or --via-swarm."

@@ -57,8 +57,9 @@ class Rotation:
             noun = {"secrets": "Secret", "configs": "Config"}.get(call.path.split("/")[1], "")
             result += await self._version(noun, call, specs) if noun else [call]
         named = {(noun, entry[f"{noun}Name"]) for spec in specs for noun, entry in references(spec)}
+        rotated = self._rotations(specs, named)
         for spec in specs:
-            self._switch(spec, named)
+            self._switch(spec, rotated)
         return result
 
     def _mounted(self, spec: Spec) -> Iterator[tuple[str, Spec, Spec]]:
@@ -81,7 +82,8 @@ class Rotation:
         versions = [name for (each, name), item in self._existing.items() if each == noun and self._is_of(item, base)]
         declared = {*self.state.data.declared.values()}
         # A version that was made by hand may have any name. One that the file named earlier is another object.
-        by_hand = [name for name in in_use if name not in declared and (noun, name) in self._existing]
+        related = (name for name in in_use if name not in declared or versions or name.startswith(base))
+        by_hand = [name for name in related if (noun, name) in self._existing]
         for name in dict.fromkeys((*sorted(versions, key=lambda name: name not in in_use), *by_hand)):
             item = self._existing[noun, name]
             if await self._has_content(kind, item, body):
@@ -126,22 +128,41 @@ class Rotation:
             if (noun, name) not in taken:
                 return name
 
-    def _switch(self, spec: Spec, named: set[_Named]) -> None:
-        """Points a service spec's references at the chosen versions, in place."""
+    def _rotations(self, specs: Sequence[Spec], named: set[_Named]) -> dict[_Named, dict[str, str]]:
+        """Returns the versions that were replaced by hand, each with its replacements by ``reference_key``."""
+        in_file = {
+            reference_key(spec["Name"], noun, e): e[f"{noun}Name"] for spec in specs for noun, e in references(spec)
+        }
+        replaced: dict[_Named, dict[str, str]] = {}
+        for service, item in sorted(self.state.services.items()):
+            for noun, entry in references(item["Spec"]):
+                key, current = reference_key(service, noun, entry), entry[f"{noun}Name"]
+                last = self.state.data.declared.get(key)
+                original = last or in_file.get(key)
+                if original not in (None, current) and self._is_rotated(noun, current, last, str(original), named):
+                    replaced.setdefault((noun, str(original)), {})[key] = current
+        return replaced
+
+    def _switch(self, spec: Spec, rotated: Mapping[_Named, Mapping[str, str]]) -> None:
+        """Points a service spec's references at the chosen versions, in place.
+
+        A service that newly mounts a secret gets the version to which the others were rotated.
+        """
         for noun, entry, running in self._mounted(spec):
             base, key = entry[f"{noun}Name"], reference_key(spec["Name"], noun, entry)
             name, id = self._chosen.get((noun, base), (base, entry[f"{noun}ID"]))
-            self.declared[key], current = name, running.get(f"{noun}Name")
+            self.declared[key] = name
+            last = (self.state.data.declared.get(key) or base) if running else name
+            replacements = rotated.get((noun, last), {})
+            current = replacements.get(key) if running else next(iter(replacements.values()), None)
+            if current not in (None, name):
+                subject = f"The {noun.lower()} {last} of {spec['Name']} was rotated by hand to {current}"
+                if self.keeps_manual and name == last and (noun, name) in self._existing:
+                    name, id = str(current), self._existing[noun, str(current)]["ID"]
+                    self.cautions.append(f"{subject}. That is kept: update the file, or undo it with --reset-rotated.")
+                else:
+                    self.cautions.append(f"{subject}. This deploy replaces it with {name}, as the file says.")
             entry.update({f"{noun}Name": name, f"{noun}ID": id})
-            last = self.state.data.declared.get(key)
-            if current in (None, name, last) or not self._is_rotated(noun, current, last, base, named):
-                continue
-            subject = f"{spec['Name']} uses the {noun.lower()} {current}, which was rotated by hand"
-            if self.keeps_manual and name == (last or base) and (noun, name) in self._existing:
-                entry.update({f"{noun}Name": current, f"{noun}ID": running[f"{noun}ID"]})
-                self.cautions.append(f"{subject}. It is kept: update the file, or undo it with --reset-rotated.")
-            else:
-                self.cautions.append(f"{subject}. This deploy replaces it with {name}, as the file says.")
 
     def _is_rotated(self, noun: str, current: str, last: str | None, base: str, named: set[_Named]) -> bool:
         """Returns whether ``current`` has replaced the last deploy's version by hand.

@@ -52,6 +52,10 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
     if compiled is None:
         return PlanSummary(_text(request, 0), ())
     summary = plan.summary(_text(request, 0), request, snapshot, compiled, _text(request, 2))
+    if isinstance(request, StackStop | StackStart):
+        # The label and the constraint of a stopped service are only the means.
+        rows = (replace(row, values=tuple(v for v in row.values if v.label == "replicas")) for row in summary.services)
+        summary = replace(summary, services=tuple(rows))
     jobs = sorted(each.name for each in snapshot.services.values() if each.stack == request.name and each.is_job)
     if jobs and compiled.writes and isinstance(request, StackStop | StackStart | StackRestart):
         return replace(summary, facts=(("jobs", f"{listing(jobs)}: neither stopped nor run again"), *summary.facts))
@@ -98,5 +102,10 @@ VERBS = (
     _verb(StackStop, operate.stop, undo=lambda request, *_: Undo(StackStart(name=request.name))),
     _verb(StackStart, operate.start, undo=lambda request, *_: Undo(StackStop(name=request.name))),
     _verb(StackRestart, operate.restart, undo=lambda *_: Undo()),
-    _verb(StackImageUpdate, operate.update_images, sources=(Source.STACK, Source.SERVICE)),
+    _verb(
+        StackImageUpdate,
+        operate.update_images,
+        sources=(Source.STACK, Source.SERVICE),
+        fetch_inputs=operate.with_full_names,
+    ),
 )

@@ -87,7 +87,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         elif effect.kind == "previous spec":
             yield (
                 f"The last update of {effect.name} is paused. After this change, "
-                "a rollback returns to that unfinished update, not to the version before it."
+                "docker service rollback returns to that unfinished update, not to the version before it."
             )
         elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
             yield (

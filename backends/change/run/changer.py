@@ -60,6 +60,7 @@ from backends.redaction import redacted_text
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope
+from backends.state.wording import listing
 
 ProgressCallback = Callable[[str], None]
 """Called with a status message whenever the progress changes."""
@@ -463,7 +464,7 @@ class Changer:
             result = build_result(prepared.compiled, outcome, statuses)
             if goals or outcome.waited:
                 self._close(prepared, result)
-        if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and (goals or not prepared.compiled.writes):
+        if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and goals:
             await record_result(self.engine, outcome, succeeded=result.ok)
         return result
 
@@ -484,7 +485,7 @@ class Changer:
             accepted(outcome, goals)
         rolls_back = prepared.plan.request.options.flag("rollback-on-failure")
         result = await self.follow(prepared, outcome, goals, on_progress, wait_forever=wait_forever and not rolls_back)
-        if rolls_back and not result.ok and result.status is not ChangeStatus.UNKNOWN and outcome.done:
+        if rolls_back and result.status in (ChangeStatus.FAILING, ChangeStatus.REFUSED) and outcome.done:
             return await self._rolled_back(prepared, result, on_progress, accepted)
         return result
 
@@ -507,6 +508,8 @@ class Changer:
                 problem = back[0].message
             elif back.compiled.stack and back.compiled.stack.newest not in (failed.outcome.revision, stack.newest):
                 problem = "someone else has deployed since"
+            elif names := _changed_by_others(back):
+                problem = f"someone else has changed {listing(names)} since"
             else:
                 result = await replace(self, tracker=None).apply(
                     back, on_progress, on_accepted=lambda sent, goals: on_accepted(replace(sent, continues=True), goals)
@@ -574,6 +577,21 @@ class Changer:
         entry = with_outcome(result.outcome.entry or prepared.entry, result.outcome)
         with contextlib.suppress(OSError):  # the start is journaled; a full disk does not undo the change
             self.journal.append(entry.ended(result.status, result.message, result.seconds))
+
+
+def _changed_by_others(rollback: Prepared) -> list[str]:
+    """Returns the services in which a rollback would undo a change by hand. Swarm's own rollback is not one."""
+    changed = {target.id for target in rollback.compiled.targets if target.manual_changes}
+    services = (rollback.snapshot.services.get(target.id) for target in rollback.compiled.targets)
+    return [
+        service.name
+        for service in services
+        if service is not None and (service.is_stopped or (service.id in changed and not _is_swarms_rollback(service)))
+    ]
+
+
+def _is_swarms_rollback(service: Service) -> bool:
+    return service.update is not None and service.update.state.startswith("rollback")
 
 
 async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:

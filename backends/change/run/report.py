@@ -65,7 +65,9 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
         failed = outcome.state is OutcomeState.REFUSED and outcome.waited and outcome.error is None
         status = ChangeStatus.FAILING if failed else ChangeStatus(outcome.state.value)
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
-        return ChangeResult(status, message, outcome, outcome.waited, _with_way_back(outcome.hint, compiled, outcome))
+        return ChangeResult(
+            status, message, outcome, outcome.waited, _with_rollback_hint(outcome.hint, compiled, outcome)
+        )
     bad = next((status for status in statuses if status.progress in _BAD), None)
     seconds = outcome.waited + max((status.duration for status in statuses), default=0.0)
     if bad is not None:
@@ -73,7 +75,7 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
         rolled = done_for or not any(map(_restarts, compiled.targets))
         hint = bad.hint or ("" if rolled or outcome.revision else "To undo it, run docker service rollback.")
         return ChangeResult(
-            ChangeStatus.FAILING, bad.message, outcome, seconds, _with_way_back(hint, compiled, outcome)
+            ChangeStatus.FAILING, bad.message, outcome, seconds, _with_rollback_hint(hint, compiled, outcome)
         )
     lost = next((status for status in statuses if status.progress is ConvergenceState.LOST), None)
     if lost is not None:
@@ -86,10 +88,10 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
             ChangeStatus.ACCEPTED, f"{name} {done_text(compiled)}; it continues in the background", outcome, seconds
         )
     took = f" in {_seconds(seconds)}" if statuses and (compiled.writes or not compiled.unchanged) else ""
-    completed = sum(standing.completed for standing in statuses)
+    completed = sum(status.completed for status in statuses)
     took += f"; {plural(completed, 'task')} completed" if completed else ""
     if not isinstance(compiled.request, StackStop):  # it makes sure that no node can run a global service
-        took += "".join(f"; {standing.note}" for standing in statuses if standing.note)
+        took += "".join(f"; {status.note}" for status in statuses if status.note)
     took += f" (revision {compiled.stack.number})" if compiled.stack and outcome.revision else ""
     if missing := [effect.name for effect in compiled.effects if effect.missing]:
         rest = listing([subject_name for subject_name in compiled.request.subjects if subject_name not in missing])
@@ -98,11 +100,11 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     return ChangeResult(ChangeStatus.DONE, f"{name} {done_text(compiled)}{took}", outcome, seconds)
 
 
-def _with_way_back(hint: str, compiled: Compiled, outcome: Outcome) -> str:
+def _with_rollback_hint(hint: str, compiled: Compiled, outcome: Outcome) -> str:
     """Adds the command that restores a stack to the hint of a change that failed."""
-    if compiled.stack is None or not compiled.stack.undo or not outcome.revision:
+    if compiled.stack is None or not compiled.stack.last_good or not outcome.revision:
         return hint
-    command = command_line("dnet-tui rollback", compiled.stack.name, str(compiled.stack.undo))
+    command = command_line("dnet-tui rollback", compiled.stack.name, str(compiled.stack.last_good))
     return f"{hint.rstrip('.')}{'. ' if hint else ''}To go back, run {command}."
 
 

@@ -65,6 +65,7 @@ class StackRun:
                 if not (isinstance(error, ApiError) and error.status == _FORBIDDEN and request.is_docker):
                     return Outcome(request, OutcomeState.REFUSED, f"{error} Nothing was sent.", hint=error.hint)
                 # docker stack deploy must also work behind a proxy that forbids creating configs.
+                self.change = replace(self.change, baseline=b"")
                 outcome = await send()
                 return replace(outcome, warnings=(*outcome.warnings, f"No revision was recorded: {error}"))
             try:
@@ -108,7 +109,7 @@ class StackRun:
             if self.change.baseline and not self._has_sent:
                 change = self.change
                 await history.write_revision(
-                    self.engine, change.name, change.undo, RevisionStatus.FOUND, change.baseline
+                    self.engine, change.name, change.undo, RevisionStatus.BASELINE, change.baseline
                 )
         except BackendError as error:
             return f"{len(so_far.done)} of {len(compiled.writes)} done, then stopped: {error}"
@@ -151,7 +152,7 @@ class StackRun:
     async def _finish(self, outcome: Outcome) -> Outcome:
         """Records the revision, and removes what is no longer needed. A failure here is only a warning."""
         complete, warnings = outcome.state is OutcomeState.DONE, list(outcome.warnings)
-        if not complete and not outcome.done:
+        if not complete and not outcome.done and outcome.state is not OutcomeState.UNKNOWN:
             return outcome
         try:
             revision = await self._record(complete=complete)

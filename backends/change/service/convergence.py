@@ -151,8 +151,8 @@ def evaluate_convergence(
     if service.is_stopped and service.mode is Mode.GLOBAL and (tasks_known or elapsed < _ROLLOUT_GRACE):
         # No node is meant to run it, so there is no rollout or node to wait for.
         stopping = not tasks_known or bool(live) or _has_stopping_tasks(tasks, snapshot)
-        result = _evaluate_counts(service, facts, 0.0, 0, alive, stopping)
-        return result if tasks_known else replace(result, wait=_ROLLOUT_GRACE - elapsed)
+        status = _evaluate_counts(service, facts, 0.0, 0, alive, stopping)
+        return status if tasks_known else replace(status, wait=_ROLLOUT_GRACE - elapsed)
     if not desired and service.mode is Mode.GLOBAL and rollout is None and not _has_stopping_tasks(tasks, snapshot):
         return _without_tasks(service, facts, elapsed)
     if done and (result := _one_shot(service, rollout, fresh, facts, done, elapsed)) is not None:

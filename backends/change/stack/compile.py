@@ -15,7 +15,7 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Protocol
-from urllib.parse import parse_qsl
+from urllib.parse import parse_qsl, unquote
 
 from backends import folders
 from backends.api import Json
@@ -97,6 +97,12 @@ class CliResponder:
             self._digests[path] = asyncio.create_task(look_up())
         return self._digests[path]
 
+    @property
+    def unresolved(self) -> list[str]:
+        """The images whose lookup has failed. Call it after ``close``."""
+        failed = (path for path, task in self._digests.items() if not task.cancelled() and task.exception())
+        return sorted(unquote(path.removeprefix("/distribution/").removesuffix("/json")) for path in failed)
+
     async def close(self) -> None:
         for task in self._digests.values():
             task.cancel()
@@ -172,17 +178,22 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
     for file in files:
         check_referenced_files(file, os.path.dirname(env.absolute(paths[0])))
     hints = DeployHints(request, files, env)
-    responder = await intercept(request, recorder, env, paths, stdin, hints.error)
-    recorder.warnings += hints.warnings()
     try:
         state = await read_stack(recorder.engine, request.name)
     except ApiError as error:  # a proxy may forbid listing configs, which docker does not need
         recorder.warnings.append(f"No revision is recorded: {error}")
         state = None
+    responder = await intercept(request, recorder, env, paths, stdin, hints.error)
+    recorder.warnings += hints.warnings()
     await record_writes(request, responder, recorder, env, hints.error, state)
-    if state is not None and (state.revisions or any(not step.reads for step in recorder.steps)):
+    if state is not None and (state.drift or any(not step.reads for step in recorder.steps)):
         specs = (call.body for call in responder.writes if call.path.startswith("/services/") and call.body)
-        plan_revision(recorder, state, "docker stack deploy", state.data.depends_on, declared_by(map(as_object, specs)))
+        try:
+            plan_revision(
+                recorder, state, "docker stack deploy", state.data.depends_on, declared_by(map(as_object, specs))
+            )
+        except BadCommand as too_large:
+            recorder.warnings.append(f"No revision is recorded. {too_large}.")
 
 
 async def intercept(
@@ -221,6 +232,11 @@ async def intercept(
     cli_messages = [text for text in dict.fromkeys(" ".join(t.split()) for t in re.split(r"\n\s*\n", lines)) if text]
     if result.code:
         raise BadCommand(locate(" ".join(cli_messages) or f"docker exited with code {result.code}"))
+    if not request.is_docker and (unresolved := responder.unresolved):
+        # The CLI warns once for each image, and only if a service is updated.
+        cli_messages = [text for text in cli_messages if not is_digest_warning(text)]
+        problem = "could not be accessed on a registry to record a digest, so nodes may run different versions"
+        cli_messages.append(f"{listing(unresolved, 6)} {problem}.")
     recorder.warnings += [redacted_text(line) for line in cli_messages]
     return responder
 
@@ -443,7 +459,7 @@ async def remember_deploy(request: StackDeploy | StackRemove, engine: Lookup, en
         if request.is_docker:  # the paths of ``dnet-tui deploy`` are already absolute
             paths = [types.STRINGS.show([path]) for path in compose_paths(request, env)]
             request = replace(request, options=request.options.with_values(request.flags, "compose-file", paths))
-        save_deploy(env.state, swarm, request.name, deploy_record(render(request), specs))
+        save_deploy(env.state, swarm, request.name, deploy_record(render(request.to_repeat()), specs))
 
 
 def _of_stack(name: str) -> str:

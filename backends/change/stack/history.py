@@ -54,7 +54,15 @@ def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
     }
 
 
-def _data(state: StackState, action: str, command: str, depends_on: DependsOn, declared: Mapping[str, str]) -> bytes:
+def _data(
+    state: StackState,
+    action: str,
+    command: str,
+    depends_on: DependsOn,
+    declared: Mapping[str, str],
+    *,
+    after_failure: bool = False,
+) -> bytes:
     networks = {
         network["Name"]: {key: network[key] for key in _NETWORK_FIELDS if network.get(key)}
         | {"Options": {key: text for key, text in as_object(network.get("Options")).items() if key != _VXLAN_IDS}}
@@ -67,6 +75,7 @@ def _data(state: StackState, action: str, command: str, depends_on: DependsOn, d
             user=operator(),
             action=action,
             command=command,
+            after_failure=after_failure,
             services=state.specs,
             networks=networks,
             depends_on=dependencies,
@@ -96,16 +105,21 @@ def plan_revision(
         message = f"The service specs of {state.name} take more than {MAX_BYTES >> 10} KiB when compressed"
         raise refuse(message, "STACK", "put large values into configs, or split the stack")
     number, baseline = state.newest.number + 1 if state.newest else 1, b""
+    has_failed = state.newest is not None and state.newest.status == RevisionStatus.FAILED
     good = next((revision for revision in reversed(state.revisions) if revision.is_usable), None)
-    undo = good.number if good is not None and specs else 0
-    if writes and specs and all(differences(r.data.services, specs) for r in (good, state.newest) if r is not None):
+    same = (each for each in (good, state.newest) if each and specs and not differences(each.data.services, specs))
+    undo, last_good = next((each.number for each in same), 0), good.number if good is not None else 0
+    if writes and specs and not undo:
         cause = "changed by hand" if state.newest is not None else "before the first deploy"
-        baseline = _data(state, cause, "", state.data.depends_on, state.data.declared)
-        undo, number = number, number + 1
-    new = {number - 1: RevisionStatus.FOUND} if baseline else {}
+        cause = "changed after a failure" if has_failed else cause
+        baseline = _data(state, cause, "", state.data.depends_on, state.data.declared, after_failure=has_failed)
+        undo, last_good, number = number, last_good if has_failed else number, number + 1
+    new = {number - 1: RevisionStatus.BASELINE} if baseline else {}
     new[number] = RevisionStatus.UNCONFIRMED
     # A series of failed deploys must not push out the last revision that worked.
-    kept = sorted(state.revisions, key=lambda revision: (revision is good, revision.number))[len(new) - KEPT :]
+    deployed = next((each for each in reversed(state.revisions) if each.status == RevisionStatus.DEPLOYED), None)
+    ranked = sorted(state.revisions, key=lambda each: (each is deployed, each is good, each.number))
+    kept = ranked[len(new) - KEPT :]
     for each, status in new.items():
         spec = config_spec(state.name, each, status)
         effect = PredictedEffect(Action.CREATE, "config", spec["Name"], housekeeping=True)
@@ -114,14 +128,16 @@ def plan_revision(
     recorder.housekeeping += [removal("config", revision.id, revision.name) for revision in dropped]
     text = f"records revision {number}"
     text += f", and the current state as revision {undo}" if baseline else ""
-    text += f"; forgets revision {', '.join(str(revision.number) for revision in dropped)}" if dropped else ""
-    recorder.stack = replace(recorder.stack, number=number, baseline=baseline, undo=undo, facts=(("history", text),))
+    text += f"; removes revision {', '.join(str(revision.number) for revision in dropped)}" if dropped else ""
+    recorder.stack = replace(
+        recorder.stack, number=number, baseline=baseline, undo=undo, last_good=last_good, facts=(("history", text),)
+    )
     return tuple(kept)
 
 
 def _is_outdated(state: StackState, depends_on: DependsOn, declared: Mapping[str, str]) -> bool:
     """Returns whether a command that changes no service must still record a revision."""
-    if state.newest is None:
+    if state.newest is None or state.newest.status == RevisionStatus.FAILED:
         return bool(state.services)
     dependencies = {name: conditions for name, conditions in depends_on.items() if conditions}
     return state.drift != () or (state.data.depends_on, state.data.declared) != (dependencies, declared)

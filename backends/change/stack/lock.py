@@ -92,7 +92,7 @@ class StackLock:
             return
         labels = as_object(nested(other, "Spec", "Labels"))
         if LOCK_LABEL not in labels:
-            message = f"The config {self._spec['Name']} is in the way of the lock for {self._stack}."
+            message = f"The config {self._spec['Name']} has the name that is reserved for the lock of {self._stack}."
             raise LockUnavailable(message, hint="Remove that config.")
         if not _holder_has_ended(labels):
             # All three times are from managers' clocks.

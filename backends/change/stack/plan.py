@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from backends.change.effects import Action
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, RequestSequence, SingleTargetRequest
-from backends.change.service.changes import changed_values, changes, reordered_values
+from backends.change.service.changes import FieldChange, changed_values, changes, reordered_values
 from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
 from backends.change.service.plan import task_count
@@ -19,6 +20,7 @@ from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Service, Snapshot
+from backends.redaction import HIDDEN
 from backends.state.wording import listing, plural
 
 
@@ -31,8 +33,10 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     return summary(title, request, snapshot, compiled, deployed(request, compiled))
 
 
-def summary(title: str, request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled, idle: str) -> PlanSummary:
-    """Describes what a command does to each service of a stack. ``idle`` is the result if it changes none."""
+def summary(
+    title: str, request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled, no_change: str
+) -> PlanSummary:
+    """Describes what a command does to each service of a stack. ``no_change`` is the result if it changes none."""
     stack = compiled.stack or StackChange(request.name)
     outcomes = tuple(_outcomes(request, snapshot, compiled))
     undone = {service.name for service in snapshot.services.values() if service.is_rolled_back}
@@ -58,18 +62,18 @@ def summary(title: str, request: SingleTargetRequest, snapshot: Snapshot, compil
     if request.options.flag("rollback-on-failure"):
         then = f"rolls back to revision {stack.undo}" if stack.undo else "stops; there is no revision to roll back to"
         facts.append(("on failure", then))
-    counts = {fate: [outcome for outcome in outcomes if outcome.action is fate] for fate in DeployAction}
+    counts = {action: [outcome for outcome in outcomes if outcome.action is action] for action in DeployAction}
     if not compiled.writes:
         return PlanSummary(
             title,
-            (f"{request.name} {idle}.",),
+            (f"{request.name} {no_change}.",),
             cautions=stack.cautions,
             facts=stack.facts,
             services=outcomes,
             file_notes=stack.notes,
             variables=stack.variables,
         )
-    totals = ", ".join(f"{len(group)} {fate}" for fate, group in counts.items() if group)
+    totals = ", ".join(f"{len(group)} {action}" for action, group in counts.items() if group)
     stops = sum(outcome.stops for outcome in outcomes)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
     otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is affected."
@@ -123,7 +127,8 @@ def _outcomes(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compil
 
 def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceChange:
     before, after = as_object(target.before), as_object(target.after)
-    values = changed_values(changes(before, after), network_names(snapshot), target.manual_changes)
+    masked = (_masked(change, compiled.stack) for change in changes(before, after))
+    values = changed_values(masked, network_names(snapshot), target.manual_changes)
     values += reordered_values(before, after)
     counts = task_counts(compiled.effects, target.name)
     summary = task_summary(counts) or (
@@ -132,6 +137,20 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     if service is not None and service.is_job:
         summary = f"runs again: {summary}"
     return ServiceChange(target.name, DeployAction.CHANGED, summary, counts.total() - counts[Action.START], values)
+
+
+def _masked(change: FieldChange, stack: StackChange | None) -> FieldChange:
+    """Hides secret variables in a new value. The old value may have an older secret in the same place."""
+    if stack is None or (after := stack.masked(change.after)) == change.after:
+        return change if stack is None else replace(change, before=stack.masked(change.before))
+    before = (
+        [HIDDEN]
+        if isinstance(change.before, list)
+        else HIDDEN
+        if isinstance(change.before, str)
+        else stack.masked(change.before)
+    )
+    return replace(change, before=before, after=after)
 
 
 def _name(step: ApiCall) -> str:

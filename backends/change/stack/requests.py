@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Self
 
 from backends.change.cli import value_types as types
-from backends.change.cli.flags import QUIET, Flag, FlagTable, Section, Source, detach_flag
+from backends.change.cli.flags import QUIET, Flag, FlagTable, OptionSet, Section, Source, detach_flag
 from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
 
@@ -42,6 +43,11 @@ class StackDeploy(SingleTargetRequest):
             ),
         )
     )
+
+    def to_repeat(self) -> Self:
+        """Returns the command without the flags that switch off a safeguard, which are meant for one deploy."""
+        values = {name: texts for name, texts in self.options.items if name not in ("reset-rotated", "skip-checks")}
+        return replace(self, options=OptionSet.of(self.flags, values))
 
 
 class StackRemove(MultiTargetRequest):

@@ -40,8 +40,8 @@ class RevisionStatus(StrEnum):
     FAILED = "failed"
     UNCONFIRMED = "unconfirmed"
     """The change was sent, but nobody has waited for its result."""
-    FOUND = "found"
-    """The state in which dnet-tui found the stack before it changed it."""
+    BASELINE = "baseline"
+    """The state of the stack before a change, recorded because no revision had it."""
 
 
 class RevisionData(msgspec.Struct, frozen=True, kw_only=True):
@@ -52,6 +52,8 @@ class RevisionData(msgspec.Struct, frozen=True, kw_only=True):
     """``NAME@HOST`` of whoever recorded it."""
     action: str = ""
     command: str = ""
+    after_failure: bool = False
+    """True for a baseline that follows a failed revision, and may therefore be broken too."""
     services: dict[str, dict[str, Any]] = {}
     """Service specs by name, with network names in place of IDs."""
     networks: dict[str, dict[str, Any]] = {}
@@ -80,7 +82,7 @@ class Revision:
     @property
     def is_usable(self) -> bool:
         """Whether dnet-tui may choose it as the target of a rollback."""
-        return not self.problem and self.status != RevisionStatus.FAILED
+        return not self.problem and self.status != RevisionStatus.FAILED and not self.data.after_failure
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +130,13 @@ class StackState:
         by_hand = frozenset(change.path for change in _changes(recorded, started(current)))
         return by_hand & {change.path for change in changes(current, after)}
 
+    def changes_of(self, revision: Revision) -> tuple[ServiceChange, ...] | None:
+        """Returns what a revision has changed; ``None`` if it or its predecessor is unreadable or no longer kept."""
+        specs = {each.number: each.data.services for each in self.revisions if not each.problem}
+        is_first = revision.number == 1 and revision.status != RevisionStatus.BASELINE
+        before = {} if is_first else specs.get(revision.number - 1)
+        return None if before is None or revision.problem else differences(before, revision.data.services)
+
     def default_target(self) -> Revision | None:
         """Returns the revision that a rollback without a number restores.
 
@@ -166,13 +175,13 @@ def _changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
 
 def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[ServiceChange, ...]:
     """Compares two sets of service specs. Secrets in the result are redacted, and a forced restart does not count."""
-    found = []
+    result = []
     for name in sorted(before.keys() | after.keys()):
         if name not in before or name not in after:
-            found.append(ServiceChange(name, DeployAction.CREATED if name in after else DeployAction.REMOVED, ""))
+            result.append(ServiceChange(name, DeployAction.CREATED if name in after else DeployAction.REMOVED, ""))
         elif before[name] != after[name] and (values := changed_values(_changes(before[name], after[name]), {})):
-            found.append(ServiceChange(name, DeployAction.CHANGED, "", values=values))
-    return tuple(found)
+            result.append(ServiceChange(name, DeployAction.CHANGED, "", values=values))
+    return tuple(result)
 
 
 def object_name(stack: str, suffix: str) -> str:

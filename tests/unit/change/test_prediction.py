@@ -253,7 +253,7 @@ def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
     web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
     plan = planned("service scale web=3", replace(snapshot, services=by_id(web)))
     assert plan.verdict is ConfirmationLevel.ASK
-    assert "a rollback returns to that unfinished update" in plan.cautions[0]
+    assert "docker service rollback returns to that unfinished update" in plan.cautions[0]
 
 
 def test_stopping_a_task_container_has_no_undo() -> None:

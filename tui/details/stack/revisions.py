@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 #: The state whose symbol and colour each status or remark has.
 _LOOKS = {
-    **{"deployed": "healthy", "failed": "failed", "found": "none", "unconfirmed": "unknown"},
+    **{"deployed": "healthy", "failed": "failed", "baseline": "none", "unconfirmed": "unknown"},
     **{"changing": "updating", "drifted": "stale", "reverted": "stale"},
 }
 #: Symbol, colour and word for a service in a comparison.

@@ -467,7 +467,7 @@ class ChangeFlow:
         if outcome.state is not OutcomeState.DONE:
             self._ui.hint("")  # clear the hint that the change was sent
         if outcome.state is not OutcomeState.DONE and change.on.refused and isinstance(change.request, StackDeploy):
-            change.on.refused(end.text, "", "")  # with the way back; there is nothing to merge after a conflict
+            change.on.refused(end.text, "", "")  # with how to roll back; there is nothing to merge after a conflict
         elif outcome.state is OutcomeState.CONFLICT:
             self._conflict(outcome, change)
         elif outcome.state is OutcomeState.UNKNOWN and change.on.unknown is not None:

@@ -50,7 +50,9 @@ def _recorded_options(revisions: Sequence[Revision]) -> tuple[int, OptionSet]:
             # The command comes from the swarm, so nothing in it is expanded.
             words = shlex.split(revision.data.command)
             if len(words) > 1 and isinstance(request := parse_words(words), StackDeploy):
-                values = {flag: texts for flag, texts in request.options.items if flag in ComposeDeploy.flags}
+                values = {
+                    flag: texts for flag, texts in request.to_repeat().options.items if flag in ComposeDeploy.flags
+                }
                 if request.is_docker:
                     values["compose-file"] = tuple(request.list_values("compose-file"))
                 return revision.number, OptionSet.of(ComposeDeploy.flags, values)

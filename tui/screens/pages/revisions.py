@@ -20,6 +20,7 @@ from tui.tables.stack.revisions import RevisionRow, revisions_table
 from tui.text import hints
 from tui.text.fit import wrapped
 from tui.text.span import BLANK, Line
+from tui.widgets.table import ResourceTable
 
 if TYPE_CHECKING:
     from backends.change.plan_summary import ServiceChange
@@ -82,18 +83,10 @@ class RevisionsPage(ListPage):
         if drift is self._drift:
             return
         self._drift, self._compared = drift, {}
-        revisions = drift.state.revisions if drift else ()
-        self._rows = [
-            RevisionRow(name, each, self._changes(each, revisions), each is revisions[-1]) for each in revisions
-        ]
-
-    def _changes(self, revision: Revision, revisions: Sequence[Revision]) -> Sequence[ServiceChange] | None:
-        from backends.change.stack.revisions import RevisionStatus, differences
-
-        if revision.number == 1 and revision.status != RevisionStatus.FOUND and not revision.problem:
-            return differences({}, revision.data.services)
-        before = next((each for each in revisions if each.number == revision.number - 1), None)
-        return None if before is None or before.problem or revision.problem else self._compare(before, revision)
+        self._rows = []
+        if drift is not None:
+            state = drift.state
+            self._rows = [RevisionRow(name, one, state.changes_of(one), one is state.newest) for one in state.revisions]
 
     def _compare(self, old: Revision | None, new: Revision) -> Sequence[ServiceChange]:
         from backends.change.stack.revisions import differences
@@ -114,7 +107,7 @@ class RevisionsPage(ListPage):
     def _marked_rows(self) -> Sequence[RevisionRow]:
         return [row for row in self._rows if row.key in self.table.marks]
 
-    def on_resource_table_counted(self) -> None:
+    def on_resource_table_counted(self, message: ResourceTable.Counted) -> None:
         """Marks decide what the detail pane compares. Textual also calls the method of the base class."""
         self.show_detail()
 

@@ -56,8 +56,9 @@ def updates_table(results: Results) -> TableSpec[Service]:
         return verdict(service, results(service))
 
     def cell(service: Service, ctx: RenderContext) -> Line:
-        found, result = word(service, ctx), results(service)
-        return state(_VERDICTS[found][0], f"{found}: {result.problem}" if result and found == "unknown" else found)
+        text, result = word(service, ctx), results(service)
+        reason = result.problem if result and _digest(service) else "has no digest"
+        return state(_VERDICTS[text][0], f"{text}: {reason}" if text == "unknown" else text)
 
     def detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
         sheet = Sheet(ctx, cells)

@@ -51,3 +51,9 @@ async def test_stop_and_start_restore_replicas_and_global_services(shop):
 
     await shop.do("dnet-tui start s")
     assert {name: item["Spec"] for name, item in (await shop.state()).services.items()} == before
+
+
+async def test_an_image_update_accepts_short_service_names(shop):
+    full, short = [await shop.plan(f"dnet-tui update-images shop {name}") for name in ("shop_redis", "redis")]
+    assert [target.name for target in short.compiled.targets] == ["shop_redis"]
+    assert short.plan.command == full.plan.command

@@ -9,10 +9,12 @@ import json
 
 import pytest
 
+from backends.change.run.changer import Changer
 from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.stack import history, lock
 from backends.change.stack.lock import LockUnavailable, StackLock
 from backends.change.stack.revisions import object_name, revision_of
+from backends.errors import ApiError
 from tests.contract.test_recover import Interruption
 from tests.unit.change.deploy.support import DEPLOY, needs_compose
 
@@ -92,6 +94,53 @@ async def test_failed_deploys_do_not_push_out_the_revision_that_worked(shop, mon
         assert result.text.endswith("To go back, run dnet-tui rollback s 1.")
     assert [number for number, *_ in await shop.history()] == [1, 3]
     assert (await shop.state()).default_target().number == 1
+
+
+async def test_the_state_after_a_failure_is_restored_by_undo_but_is_no_default_target(shop):
+    shop.write({"web": {}})
+    await shop.send()
+    shop.write({"web": {}, "db": {}})
+    await shop.send()
+    shop.world.find("config", "dnet-tui.s.revision-2")["Spec"]["Labels"]["dnet-tui.revision.status"] = "failed"
+    # It has recovered by itself, which a deploy of the same file would confirm.
+    assert (await shop.plan()).compiled.stack.number == 3
+    shop.write({"web": {"image": "httpd"}, "db": {}})
+    change = (await shop.plan()).compiled.stack
+    assert (change.undo, change.last_good) == (2, 1)
+    await shop.send("docker service update --replicas 2 s_db")
+    change = (await shop.send()).compiled.stack
+    assert (change.undo, change.last_good) == (3, 1)
+    assert (await shop.state()).default_target().number == 1
+
+
+async def test_a_failed_deploy_is_not_rolled_back_over_a_colleagues_change(shop, monkeypatch):
+    shop.write({"web": {}})
+    await shop.send()
+    shop.write({"web": BROKEN})
+    prepared, follow = await shop.plan(f"{DEPLOY} --rollback-on-failure"), Changer.follow
+
+    async def fixed_meanwhile(*args, **more):
+        await shop.send("docker service update --no-resolve-image --image httpd s_web")
+        return await follow(*args, **more)
+
+    monkeypatch.setattr(Changer, "follow", fixed_meanwhile)
+    assert "s was not rolled back: someone else has changed s_web since" in (await shop.apply(prepared)).text
+    assert image(shop, "web") == "httpd"
+
+
+async def test_docker_stack_deploy_works_where_configs_cannot_be_created(shop, monkeypatch):
+    await shop.send("docker service create --no-resolve-image --name s_web -l com.docker.stack.namespace=s nginx")
+    (shop.folder / "s.yml").write_text(json.dumps({"version": "3.8", "services": {"web": {"image": "httpd"}}}))
+    call = shop.harness.cluster.engine.call
+
+    async def proxied(method, path, **more):
+        if path == "/configs/create":
+            raise ApiError("Forbidden.", status=403)
+        return await call(method, path, **more)
+
+    monkeypatch.setattr(shop.harness.cluster.engine, "call", proxied)
+    await shop.send(f"docker stack deploy --resolve-image never -c {shop.folder}/s.yml s")
+    assert (image(shop, "web"), await shop.history()) == ("httpd", [])
 
 
 async def test_docker_stack_deploy_records_a_revision_and_stack_rm_removes_it(shop):

@@ -60,7 +60,7 @@ async def test_versions_that_no_kept_revision_needs_are_removed(shop, monkeypatc
         write(shop, str(number))
         plan = await shop.send()
     assert ("removes", "secret s_pw, which no kept revision needs") in plan.facts
-    assert plan.risk_level.name == "STOPS"
+    assert {effect.risk_level.name for step in plan.compiled.housekeeping for effect in step.effects} == {"NONE"}
     assert [number for number, *_ in await shop.history()] == [2, 3, 4]
     assert (shop.names("secret"), shop.names("config")) == (["s_pw_v2", "s_pw_v3", "s_pw_v4"], ["s_page"])
     # The first name is free again, but is not reused for other content.
@@ -79,7 +79,7 @@ async def test_a_rotation_by_hand_is_kept_until_the_file_changes(shop, has_revis
     for version in "12":
         write(shop, environment={"V": version})
         plan = await shop.send()
-        assert "s_pw_2026, which was rotated by hand. It is kept" in " ".join(plan.cautions)
+        assert "was rotated by hand to s_pw_2026. That is kept" in " ".join(plan.cautions)
         assert "s_pw_2026" in shop.mounted("web")
     assert "replaces it with s_pw," in " ".join((await shop.plan(f"{DEPLOY} --reset-rotated")).plan.cautions)
     write(shop, "two", environment={"V": "2"})
@@ -88,6 +88,28 @@ async def test_a_rotation_by_hand_is_kept_until_the_file_changes(shop, has_revis
     write(shop, "by hand", environment={"V": "2"})
     plan = await shop.send()
     assert (plan.cautions, plan.compiled.writes) == ((), ())
+    assert not (await shop.plan()).changes
+
+
+async def test_a_new_or_renamed_service_gets_the_version_that_was_rotated_by_hand(shop):
+    write(shop)
+    await shop.send()
+    await rotate_by_hand(shop)
+    shop.write({"app": {"secrets": ["pw"]}}, secrets={"pw": {"file": "pw"}})
+    plan = await shop.send(f"{DEPLOY} --prune")
+    assert "s_pw of s_app was rotated by hand to s_pw_2026. That is kept" in " ".join(plan.cautions)
+    assert shop.mounted("app") == ["s_pw_2026"]
+    assert not (await shop.plan()).changes
+
+
+async def test_a_secret_variable_is_masked_wherever_it_is_used(shop):
+    shop.write({"web": {"command": ["check", "${DB_PASSWORD}"]}})
+    for password in ("Xy9hunter2", "Zq7hunter3"):
+        (shop.folder / ".env").write_text(f"DB_PASSWORD={password}")
+        plan = await shop.send()
+        assert "hunter" not in f"{plan.lines} {plan.services} {plan.variables} {plan.requests}"
+    assert plan.services[0].values[0].after == "check ***"
+    assert "hunter" not in shop.harness.path.read_text()
 
 
 async def test_a_service_that_was_rolled_back_moves_to_the_new_version_again(shop):
