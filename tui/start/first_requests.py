@@ -26,6 +26,7 @@ _EXTRA_KINDS = {
     "volumes": {"volume", "container"},
     "images": {"image", "container"},
     "stacks": {"config", "secret"},
+    "revisions": {"config"},
     "tree": {"task", "config", "secret", "volume"},
     "grid": {"task"},
     "disk": {"image", "volume", "container"},

@@ -98,6 +98,8 @@ def _service_key(section: ModelSection, service: Spec, taken: Container[str]) ->
     """Returns the service's key in the stack file. If that is a new one, adds the old one as a network alias."""
     key = without_dots(section.key)
     if key in taken:
+        if key != section.key:
+            section.fail("", f"must be named {key} in Swarm, but another service has that name", "rename one of them")
         return section.key
     service["networks"] = service["networks"] or {"default": {"aliases": []}}
     for attachment in service["networks"].values():

@@ -86,6 +86,8 @@ class StackRollback(SingleTargetRequest):
     argument_fields: ClassVar[tuple[str, ...]] = ("name", "revision")
     revision: str = ""
     """The revision's number; empty for ``StackState.default_target``."""
+    stopped: frozenset[str] = frozenset()
+    """Names of the services to leave stopped."""
 
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:

@@ -16,7 +16,7 @@ from backends.change.stack.history import plan_revision
 from backends.change.stack.order import HEALTHY, in_dependency_order
 from backends.change.stack.reconcile import reconciled_spec
 from backends.change.stack.revisions import Revision, StackState, list_objects, read_stack, references
-from backends.change.stack.stopping import is_job
+from backends.change.stack.stopping import is_job, stopped
 from backends.change.steps import Lookup, Recorder, segment
 from backends.model import Snapshot
 from backends.state.wording import listing
@@ -54,7 +54,8 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
     """A job runs again only if its spec differs, and no service waits for it."""
     state = await read_stack(recorder.engine, request.name)
     revision = chosen_revision(state, request.revision)
-    specs = copy.deepcopy(revision.data.services)
+    recorded = copy.deepcopy(revision.data.services)
+    specs = {name: stopped(spec) if name in request.stopped else spec for name, spec in recorded.items()}
     await _resolve_references(recorder, revision, specs)
     for name in sorted(state.services.keys() - specs.keys()):
         recorder.write("DELETE", f"/services/{segment(state.services[name]['ID'])}")

@@ -21,6 +21,8 @@ from backends.model import STACK_LABEL
 
 #: Label of the second and later versions. Its value is the name of the first.
 VERSION_OF = "dnet-tui.version-of"
+#: Label of the same versions. Its value is the version's own name, so that a copy by hand does not pass for one.
+_VERSION = "dnet-tui.version"
 _MAX_NAME = 64
 _DIFFERENT = "only updates to Labels"
 
@@ -167,8 +169,10 @@ class Rotation:
     def _is_rotated(self, noun: str, current: str, last: str | None, base: str, named: set[_Named]) -> bool:
         """Returns whether ``current`` has replaced the last deploy's version by hand.
 
-        A service may also be left on an earlier version by a failed deploy, or by a rollback of that service.
+        A service may also be left on another version by a failed or killed deploy, or by a rollback of that service.
         """
+        if nested(self._existing.get((noun, current)), "Spec", "Labels", _VERSION) == current:
+            return False
         if (noun, current) in named or any(current in each.data.declared.values() for each in self.state.revisions):
             return False
         if (original := self._existing.get((noun, last or base))) is None:
@@ -203,5 +207,7 @@ class Rotation:
 
 def _named(body: Spec, name: str, base: str) -> Spec:
     return (
-        body if name == base else {**body, "Name": name, "Labels": {**as_object(body.get("Labels")), VERSION_OF: base}}
+        body
+        if name == base
+        else {**body, "Name": name, "Labels": {**as_object(body.get("Labels")), VERSION_OF: base, _VERSION: name}}
     )

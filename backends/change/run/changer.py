@@ -44,7 +44,7 @@ from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, build_result, target_label
 from backends.change.run.send import recheck, send, with_outcome
-from backends.change.run.stack_run import StackRun, discard_superseded, record_result
+from backends.change.run.stack_run import StackRun, discard_superseded, record_result, stopped_meanwhile
 from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, NodeWatch, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
@@ -453,7 +453,8 @@ class Changer:
                 watch_all(goals, self.cluster, clock=self.clock, wait_forever=wait_forever, until=until)
             ) as updates:
                 async for statuses in updates:
-                    if overwritten := await check.message(final=all(each.progress.ended for each in statuses)):
+                    overwritten = await check.message(final=all(each.progress.ended for each in statuses))
+                    if overwritten := overwritten or stopped_meanwhile(prepared.compiled, goals, self.cluster.snapshot):
                         statuses = (Convergence(ConvergenceState.OVERWRITTEN, overwritten),)
                         break
                     text = progress_text(goals, statuses)
@@ -501,14 +502,15 @@ class Changer:
         request = StackRollback(
             name=stack.name, revision=str(stack.undo), options=OptionSet.of(StackRollback.flags, kept)
         )
+        stopped = frozenset(service.name for service in prepared.snapshot.services.values() if service.is_stopped)
         on_progress(f"{cause} Rolling back to revision {stack.undo}.")
         try:
-            back = await replace(self, tracker=None).prepare(request, expected=())
+            back = await replace(self, tracker=None).prepare(replace(request, stopped=stopped), expected=())
             if not isinstance(back, Prepared):
                 problem = back[0].message
             elif back.compiled.stack and back.compiled.stack.newest not in (failed.outcome.revision, stack.newest):
                 problem = "someone else has deployed since"
-            elif names := _changed_by_others(back):
+            elif names := _changed_by_others(back, stopped):
                 problem = f"someone else has changed {listing(names)} since"
             else:
                 result = await replace(self, tracker=None).apply(
@@ -579,14 +581,18 @@ class Changer:
             self.journal.append(entry.ended(result.status, result.message, result.seconds))
 
 
-def _changed_by_others(rollback: Prepared) -> list[str]:
+def _changed_by_others(rollback: Prepared, were_stopped: Collection[str]) -> list[str]:
     """Returns the services in which a rollback would undo a change by hand. Swarm's own rollback is not one."""
     changed = {target.id for target in rollback.compiled.targets if target.manual_changes}
     services = (rollback.snapshot.services.get(target.id) for target in rollback.compiled.targets)
     return [
         service.name
         for service in services
-        if service is not None and (service.is_stopped or (service.id in changed and not _is_swarms_rollback(service)))
+        if service is not None
+        and (
+            (service.is_stopped and service.name not in were_stopped)
+            or (service.id in changed and not _is_swarms_rollback(service))
+        )
     ]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -16,16 +16,16 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.unfinished import InUse, Operation, abandoned
 from backends.change.run.watch import Goal, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
-from backends.change.spec import nested
+from backends.change.spec import as_object, nested, replicas
 from backends.change.stack import history
 from backends.change.stack.lock import StackLock
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import RevisionStatus, read_revisions
 from backends.change.stack_change import StackChange
-from backends.change.steps import ApiCall, Lookup
+from backends.change.steps import ApiCall, Compiled, Lookup
 from backends.cluster_api import Cluster
 from backends.errors import ApiError, BackendError, NotFound
-from backends.model import Snapshot
+from backends.model import STOPPED_LABEL, Snapshot
 from backends.state.feed.clock import Clock
 from backends.state.wording import duration, listing
 
@@ -107,10 +107,7 @@ class StackRun:
         try:
             await self._lock.confirm()
             if self.change.baseline and not self._has_sent:
-                change = self.change
-                await history.write_revision(
-                    self.engine, change.name, change.undo, RevisionStatus.BASELINE, change.baseline
-                )
+                await history.record_baseline(self.engine, self.change, after_crash=self._lock.was_abandoned)
         except BackendError as error:
             return f"{len(so_far.done)} of {len(compiled.writes)} done, then stopped: {error}"
         self._has_sent = True
@@ -124,6 +121,8 @@ class StackRun:
             watch_all(goals, self.cluster, clock=self.clock, limit=limit or None)
         ) as updates:
             async for statuses in updates:
+                if stopped := stopped_meanwhile(self.prepared.compiled, goals, self.cluster.snapshot):
+                    return stopped
                 pending = [pair for pair in zip(goals, statuses, strict=True) if not self._is_ready(*pair)]
                 if failed := next((status for _, status in pending if status.progress.ended), None):
                     return failed.message
@@ -167,6 +166,21 @@ class StackRun:
                 except BackendError as error:
                     warnings.append(f"The old {step.effects[0].kind} {step.effects[0].name} was not removed: {error}")
         return replace(outcome, warnings=tuple(warnings), revision=revision)
+
+
+def stopped_meanwhile(compiled: Compiled, goals: Sequence[Goal], snapshot: Snapshot) -> str:
+    """Reports a service that was stopped during a change to its stack. Without tasks, it would count as converged."""
+    if compiled.stack is None:
+        return ""
+    sent = {nested(step.body, "Name"): as_object(step.body) for step in compiled.writes}
+    for goal in goals:
+        service = snapshot.services.get(goal.service_id) if isinstance(goal, Watch) and goal.name in sent else None
+        if service is not None and service.version > goal.version:
+            spec = sent[goal.name]
+            was_scaled = service.replicas == 0 and replicas(spec)
+            if was_scaled or (service.is_stopped and nested(spec, "Labels", STOPPED_LABEL) is None):
+                return f"Someone stopped {goal.name} before it had converged."
+    return ""
 
 
 def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot) -> None:

@@ -26,7 +26,7 @@ from backends.change.cli.image_reference import with_tag
 from backends.change.existing import network_differences
 from backends.change.request import render
 from backends.change.service.check import taken_ports
-from backends.change.spec import Spec, as_object, nested
+from backends.change.spec import Spec, as_object, nested, replicas
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
 from backends.change.stack.last_deploy import LastDeploy, deploy_record, load_deploy, save_deploy
@@ -40,6 +40,7 @@ from backends.change.stack.validity import violations
 from backends.change.steps import Lookup, Recorder, filters, image_segments, query, segment
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
+from backends.quoting import command_line
 from backends.redaction import redacted_text
 from backends.state.wording import listing
 
@@ -318,6 +319,13 @@ async def record_writes(
                 )
                 located = locate(text)
                 suggestion = located.suggestion or ("" if kind == "service" else "give it a new name in the file")
+                if "mode change is not allowed" in objection:
+                    cause = "a job" if is_job(body) else "a global service" if replicas(body) is None else "replicated"
+                    cause += " (as a service is if another waits for it to complete)" * (
+                        is_job(body) and not request.is_docker
+                    )
+                    located = replace(located, message=f"{name} is to become {cause}, but Swarm cannot change a mode")
+                    suggestion = f"first run {command_line('docker service rm', name)}"
                 raise BadCommand(replace(located, suggestion=suggestion))
         write = after != before or is_job(before)
         if kind == "service" and not write and _has_credentials(call):

@@ -102,13 +102,20 @@ class ComposeFile:
 def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
     """Yields the lines of a YAML file with multi-line secret values, such as ``PASSWORD: |``, redacted.
 
-    Line-by-line redaction would miss these values, because the key is on an earlier line.
+    Line-by-line redaction would miss these values, because the key is on an earlier line. The ``content`` of a secret
+    is redacted too.
     """
     block_indent: int | None = None
+    in_secrets = False
     for line in lines:
         indent = len(line) - len(line.lstrip())
         if block_indent is not None and (indent > block_indent or not line.strip()):
             yield line[:indent] + HIDDEN if line.strip() else line
+            continue
+        in_secrets = line.startswith("secrets") if line[:1].isalpha() else in_secrets
+        if in_secrets and (content := re.search(r"""\bcontent["']?:""", line)):
+            block_indent = content.start()
+            yield f"{line[: content.end()]} {HIDDEN}"
             continue
         key = _BLOCK_KEY.match(line)
         block_indent = len(key["indent"]) if key and is_secret_name(key["name"]) else None

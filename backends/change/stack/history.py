@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import base64
 import getpass
+import gzip
 import os
 import socket
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+
+import msgspec
 
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import Action, PredictedEffect
@@ -61,7 +64,7 @@ def _data(
     depends_on: DependsOn,
     declared: Mapping[str, str],
     *,
-    after_failure: bool = False,
+    suspect: bool = False,
 ) -> bytes:
     networks = {
         network["Name"]: {key: network[key] for key in _NETWORK_FIELDS if network.get(key)}
@@ -75,7 +78,7 @@ def _data(
             user=operator(),
             action=action,
             command=command,
-            after_failure=after_failure,
+            suspect=suspect,
             services=state.specs,
             networks=networks,
             depends_on=dependencies,
@@ -112,8 +115,9 @@ def plan_revision(
     if writes and specs and not undo:
         cause = "changed by hand" if state.newest is not None else "before the first deploy"
         cause = "changed after a failure" if has_failed else cause
-        baseline = _data(state, cause, "", state.data.depends_on, state.data.declared, after_failure=has_failed)
-        undo, last_good, number = number, last_good if has_failed else number, number + 1
+        suspect = has_failed or action.startswith("rollback")
+        baseline = _data(state, cause, "", state.data.depends_on, state.data.declared, suspect=suspect)
+        undo, last_good, number = number, last_good if suspect else number, number + 1
     new = {number - 1: RevisionStatus.BASELINE} if baseline else {}
     new[number] = RevisionStatus.UNCONFIRMED
     # A series of failed deploys must not push out the last revision that worked.
@@ -149,17 +153,26 @@ def removal(kind: str, id: str, name: str) -> ApiCall:
     return ApiCall("DELETE", f"/{kind}s/{segment(id)}", missing_ok=True, effects=(effect,))
 
 
-async def write_revision(engine: Lookup, stack: str, number: int, status: RevisionStatus, data: bytes) -> str:
+async def _write(engine: Lookup, stack: str, number: int, status: RevisionStatus, data: bytes) -> str:
     """Stores a revision, and returns the ID of its config. Raises ``BackendError``."""
     body = config_spec(stack, number, status) | {"Data": base64.b64encode(data).decode()}
     return str(nested(await engine.call("POST", "/configs/create", body=body), "ID"))
+
+
+async def record_baseline(engine: Lookup, change: StackChange, *, after_crash: bool) -> None:
+    """Stores the state before the change. Raises ``BackendError``."""
+    data = change.baseline
+    if after_crash:
+        planned = msgspec.json.decode(gzip.decompress(data), type=RevisionData)
+        data = encoded(msgspec.structs.replace(planned, action="left by an interrupted change", suspect=True))
+    await _write(engine, change.name, change.undo, RevisionStatus.BASELINE, data)
 
 
 async def record(engine: Lookup, change: StackChange, command: str, status: RevisionStatus) -> str:
     """Stores the stack's current state as the planned revision, and returns its ID. Raises ``BackendError``."""
     state = await read_stack(engine, change.name, ())
     data = _data(state, change.action, command, change.depends_on, change.declared)
-    return await write_revision(engine, change.name, change.number, status, data)
+    return await _write(engine, change.name, change.number, status, data)
 
 
 async def set_status(engine: Lookup, id: str, status: RevisionStatus) -> None:

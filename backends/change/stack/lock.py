@@ -68,6 +68,8 @@ class StackLock:
         self._engine, self._stack, self._token, self._id = engine, stack, uuid4().hex, ""
         labels = {LOCK_LABEL: stack, _USER: operator(), _PROCESS: f"{_process_table()} {os.getpid()} {self._token}"}
         self._spec: Spec = {"Name": object_name(stack, "lock"), "Labels": labels, "Data": "Cg=="}
+        self.was_abandoned = False
+        """True if the lock was taken from a holder that had died."""
         self._renewed = 0.0
         self._renewing = asyncio.Lock()
         self._heartbeat: asyncio.Task[None] | None = None
@@ -104,6 +106,7 @@ class StackLock:
                     f"{labels.get(_USER)} has been changing {self._stack} for {held}.",
                     hint=f"Try again when that has finished. An abandoned lock expires after {EXPIRY:g} s.",
                 )
+        self.was_abandoned = True
         with contextlib.suppress(NotFound):
             await self._engine.call("DELETE", f"/configs/{segment(other['ID'])}")
 

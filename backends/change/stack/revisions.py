@@ -52,8 +52,8 @@ class RevisionData(msgspec.Struct, frozen=True, kw_only=True):
     """``NAME@HOST`` of whoever recorded it."""
     action: str = ""
     command: str = ""
-    after_failure: bool = False
-    """True for a baseline that follows a failed revision, and may therefore be broken too."""
+    suspect: bool = False
+    """True for a baseline that may be broken: it follows a failed or killed deploy, or precedes a rollback."""
     services: dict[str, dict[str, Any]] = {}
     """Service specs by name, with network names in place of IDs."""
     networks: dict[str, dict[str, Any]] = {}
@@ -82,7 +82,7 @@ class Revision:
     @property
     def is_usable(self) -> bool:
         """Whether dnet-tui may choose it as the target of a rollback."""
-        return not self.problem and self.status != RevisionStatus.FAILED and not self.data.after_failure
+        return not self.problem and self.status != RevisionStatus.FAILED and not self.data.suspect
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,8 @@ from functools import cache
 from hypothesis import strategies as st
 
 from backends.change.cli.flags import Flag
-from backends.change.verbs import NOUNS, Verb, verbs_of
+from backends.change.request import OWN_PROGRAM
+from backends.change.verbs import NOUNS, Verb, verb_named, verbs_of
 from tests.recorder.cases_run import RUN
 
 #: All docker commands that change something.
@@ -79,7 +80,7 @@ def lines(verb: Verb) -> st.SearchStrategy[list[str]]:
 @cache
 def _lines_of(verb_name: str) -> st.SearchStrategy[list[str]]:
     """Builds a verb's strategies once: Hypothesis takes longer to set one up than to draw from it."""
-    verb = next(verb for verb in VERBS if verb.name == verb_name)
+    verb = verb_named(*verb_name.split())
     tried = RUN if verb.name in ("container run", "container create") else {}
     values = {name: texts(flag, tried.get(name, ())) for name, flag in verb.table.items()}
     flags = st.lists(st.sampled_from(sorted(verb.table)), max_size=8) if verb.table else st.just([])
@@ -97,7 +98,7 @@ def _lines_of(verb_name: str) -> st.SearchStrategy[list[str]]:
                 words += [f"-{flag.short}", text]
             else:
                 words += [f"--{name}={text}"] if draw(either) else [f"--{name}", text]
-        return ["docker", *verb.words, *words, *draw(positional)]
+        return [*(() if verb.words[0] == OWN_PROGRAM else ("docker",)), *verb.words, *words, *draw(positional)]
 
     return line()
 

@@ -390,3 +390,9 @@ def test_empty_variable_is_exported_so_that_it_stays_empty() -> None:
     text = export_stack("shop", [spec], [], []).text
     assert yaml.safe_load(text)["services"]["web"]["environment"] == {"HTTP_PROXY=": None, "PRICE": "$$5="}
     assert list(variable_warnings(ComposeFile("a.yaml", text), {"HTTP_PROXY": "mine"})) == []
+
+
+def test_the_content_of_a_secret_is_not_quoted() -> None:
+    text = "secrets:\n  a: {content: hunter2}\n  b:\n    content: |\n      hunter3\nconfigs:\n  c: {content: shown}\n"
+    lines = "\n".join(ComposeFile("a.yaml", text).at(2).text)
+    assert ("hunter" in lines, "shown" in lines) == (False, True)

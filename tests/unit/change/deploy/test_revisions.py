@@ -236,3 +236,40 @@ async def test_an_interrupted_deploy_is_a_failed_revision_and_a_rollback_superse
     assert ((await shop.history())[-1], len(abandoned(folder)[0])) == ((2, "failed", "deploy"), 1)
     await shop.send("dnet-tui rollback s")
     assert (image(shop, "a"), abandoned(folder)[0]) == ("nginx", [])
+
+
+async def test_a_failed_deploy_of_a_stopped_stack_is_rolled_back_to_the_stopped_state(shop):
+    shop.write({"web": {}})
+    await shop.send()
+    await shop.send("dnet-tui stop s")
+    shop.write({"web": BROKEN})
+    assert "s rolled back to revision 1" in (await shop.apply(await shop.plan(f"{DEPLOY} --rollback-on-failure"))).text
+    assert (image(shop, "web"), shop.harness.spec("s_web")["Mode"]) == ("nginx", {"Replicated": {"Replicas": 0}})
+
+
+async def test_a_deploy_that_is_stopped_before_it_converges_has_not_succeeded(shop, monkeypatch):
+    shop.write({"web": {}})
+    prepared, follow = await shop.plan(), Changer.follow
+
+    async def stopped_meanwhile(*args, **more):
+        await shop.send("dnet-tui stop s")
+        return await follow(*args, **more)
+
+    monkeypatch.setattr(Changer, "follow", stopped_meanwhile)
+    assert (await shop.apply(prepared)).message == "Someone stopped s_web before it had converged."
+    assert await shop.history() == [(1, "failed", "deploy")]
+
+
+async def test_the_state_that_a_killed_deploy_left_is_no_default_target(shop):
+    shop.write({"web": {}})
+    await shop.send()
+    await shop.send("docker service update --replicas 2 s_web")
+    labels = {"dnet-tui.lock": "s"}
+    await shop.harness.cluster.engine.call(
+        "POST", "/configs/create", body={"Name": "dnet-tui.s.lock", "Labels": labels}
+    )
+    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(lock.EXPIRY + 1)
+    shop.write({"web": {"image": "httpd"}})
+    await shop.send()
+    assert (await shop.history())[1] == (2, "baseline", "left by an interrupted change")
+    assert (await shop.state()).default_target().number == 1

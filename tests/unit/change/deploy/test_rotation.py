@@ -47,7 +47,7 @@ async def test_changed_content_gets_a_version_and_old_content_gets_its_old_one(s
     assert (shop.mounted("web"), shop.names("secret")) == (["s_pw", "s_page_v2"], ["s_pw", "s_pw_v2"])
     # Nothing that is stored or shown depends on the secret's content.
     labels = shop.world.find("secret", "s_pw_v2")["Spec"]["Labels"]
-    assert labels == {"com.docker.stack.namespace": "s", "dnet-tui.version-of": "s_pw"}
+    assert labels == {"com.docker.stack.namespace": "s", "dnet-tui.version-of": "s_pw", "dnet-tui.version": "s_pw_v2"}
     stored = gzip.decompress(base64.b64decode(shop.world.find("config", "dnet-tui.s.revision-2")["Spec"]["Data"]))
     for text in (stored.decode(), json.dumps(plan.requests), shop.harness.path.read_text()):
         assert "correct horse" not in text
@@ -110,6 +110,17 @@ async def test_a_secret_variable_is_masked_wherever_it_is_used(shop):
         assert "hunter" not in f"{plan.lines} {plan.services} {plan.variables} {plan.requests}"
     assert plan.services[0].values[0].after == "check ***"
     assert "hunter" not in shop.harness.path.read_text()
+
+
+async def test_the_version_of_a_deploy_that_recorded_nothing_is_no_rotation_by_hand(shop):
+    write(shop)
+    await shop.send()
+    write(shop, "bad")
+    await shop.send()
+    await shop.harness.cluster.engine.call("DELETE", "/configs/dnet-tui.s.revision-2")
+    write(shop)
+    await shop.send()
+    assert shop.mounted("web")[0] == "s_pw"
 
 
 async def test_a_service_that_was_rolled_back_moves_to_the_new_version_again(shop):
