@@ -40,6 +40,8 @@ _WRITE_ACTIONS = {
     "volumes": ("create", "remove"),
     "build": ("prune",),
 }
+#: With more updates than this, listing all services and tasks is faster than querying each service.
+_MANY_UPDATES = 10
 
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
@@ -48,6 +50,8 @@ async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     ``compiled`` holds the command's API calls. Returns a copy in which each call has its ``effects`` filled in. Sends
     only read-only requests to the engine. Raises ``BackendError``.
     """
+    if len(compiled.targets) > _MANY_UPDATES:
+        await inspector.read_services({target.id for target in compiled.targets})
     predictor, initial = _Predictor(compiled, inspector), inspector.snapshot
     direct = await predictor.of_steps()
     if predictor.reaches_tasks(direct):
@@ -193,11 +197,11 @@ class _Predictor:
         self, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
     ) -> tasks.SpecUpdate:
         """Collects the service and task specs needed to predict what a service update will do to its tasks."""
-        stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
+        stored = await self._inspector.service(name)
         previous = as_object(nested(stored, "PreviousSpec"))
         before = as_object(nested(stored, "Spec")) if before is None else before
         after = (previous or before) if rollback else before if after is None else after
-        listed = await self._inspector.objects(f"/tasks{query(filters=filters(service=[name]))}")
+        listed = await self._inspector.tasks(name)
         version = self._inspector.engine.api_version
         templates = {
             str(task.get("ID")): normalized({"TaskTemplate": task["Spec"]}, version)["TaskTemplate"]

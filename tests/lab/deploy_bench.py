@@ -1,7 +1,8 @@
 """``python -m tests.lab.deploy_bench [LAB]``: times ``dnet-tui deploy --plan`` for a stack of 100 services.
 
-Each service has variables, a config, a secret, a bind mount and a translated key. Their 10 images come from a registry
-on the manager. The times include the start of the program. It needs root.
+Each service has variables, a config, a secret and a translated key. Their 10 images come from a registry
+on the manager. The times include the start of the program. With a bind mount, the plan also logs in to both
+workers. It needs root.
 """
 
 from __future__ import annotations
@@ -23,12 +24,12 @@ _ROOT = Path(__file__).parents[2]
 _RUNS = 7
 
 
-def _write(folder: Path, replicas: int, version: int) -> None:
+def _write(folder: Path, replicas: int, version: int, *binds: str) -> None:
     service = {
         "environment": {"VERSION": "${VERSION}", "DB_PASSWORD": "${DB_PASSWORD}"},
         "configs": ["page"],
         "secrets": ["token"],
-        "volumes": ["/etc/passwd:/users:ro"],
+        "volumes": binds,
         "mem_limit": "64m",
         "deploy": {"replicas": replicas},
     }
@@ -61,6 +62,8 @@ def _measure(lab: labs.Lab, folder: Path) -> None:
     report("nothing changes")
     _write(folder, 1, 2)
     report("every service changes")
+    _write(folder, 1, 2, "/etc/passwd:/users:ro")
+    report("and gets a bind mount")
 
 
 def main() -> None:

@@ -8,6 +8,8 @@ Scripts rely on the exit codes: see ``docs/headless.md``.
 
 from __future__ import annotations
 
+import gc
+
 from tui.headless.failure import report_failure
 from tui.options import VERSION, StartOptions, UsageError, show
 
@@ -33,6 +35,8 @@ def main(options: StartOptions) -> int:
             return show(man.page())
     except UsageError as problem:
         return report_failure(options.command, options.args, f"dnet-tui: {problem}", 2)
+    # Most objects of a command live until it ends, so frequent collections would free little.
+    gc.set_threshold(50_000)
     from tui.headless.program import run
 
     return run(options, args)

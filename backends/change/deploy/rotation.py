@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 
 from backends.change.cli.flag_error import refuse
 from backends.change.spec import Spec, as_object, nested
-from backends.change.stack.compile import placeholder_id
+from backends.change.stack.compile import OTHER_CONTENT, placeholder_id
 from backends.change.stack.history import removal
 from backends.change.stack.relay import CliRequest
 from backends.change.stack.revisions import Revision, StackState, list_objects, reference_key, references
@@ -24,7 +24,6 @@ VERSION_OF = "dnet-tui.version-of"
 #: Label of the same versions. Its value is the version's own name, so that a copy by hand does not pass for one.
 _VERSION = "dnet-tui.version"
 _MAX_NAME = 64
-_DIFFERENT = "only updates to Labels"
 
 _Named = tuple[str, str]
 """``Secret`` or ``Config``, and a name."""
@@ -116,7 +115,7 @@ class Rotation:
         if kind == "config":
             return bool(stored.get("Data") == body.get("Data"))
         objection = await self.recorder.validate_update(kind, item["ID"], {**stored, "Data": body.get("Data")})
-        if objection and _DIFFERENT not in objection:
+        if objection and OTHER_CONTENT not in objection:
             raise refuse(f"The secret {stored['Name']} cannot be compared with the file: {objection}")
         return not objection
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from backends.change.spec import Spec, as_object, nested
-from backends.change.steps import Lookup, image_segments
+from backends.change.steps import Lookup, filters, image_segments, inspect_path, query
 from backends.errors import ApiError, BackendError, NotFound, Unreachable
 from backends.model import Snapshot, Volume
 
@@ -21,6 +21,10 @@ OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
 """A function that adds to a snapshot the tasks of other services that a change may affect. Raises ``BackendError``."""
 #: Seconds that a plan waits for another node. After that its volumes are derived from the spec and the image.
 NODE_TIMEOUT = 5.0
+
+
+def _tasks_path(service: str) -> str:
+    return f"/tasks{query(filters=filters(service=[service]))}"
 
 
 class Inspector:
@@ -72,6 +76,24 @@ class Inspector:
             except NotFound:
                 self._responses[key] = None
         return self._responses[key]
+
+    async def read_services(self, ids: Collection[str]) -> None:
+        """Reads many services and their tasks with two requests, for ``service`` and ``tasks``."""
+        services = {each.get("ID"): each for each in await self.objects("/services")}
+        tasks: dict[Any, list[Spec]] = {}
+        for task in await self.objects("/tasks"):
+            tasks.setdefault(task.get("ServiceID"), []).append(task)
+        for id in services.keys() & ids:
+            self._responses["", inspect_path("services", id)] = services[id]
+            self._responses["", _tasks_path(id)] = tasks.get(id, [])
+
+    async def service(self, name: str) -> Any:
+        """Returns a service's inspect data, or ``None`` if it does not exist. Raises ``BackendError``."""
+        return await self.read(inspect_path("services", name))
+
+    async def tasks(self, service: str) -> list[Spec]:
+        """Returns the tasks of a service. Raises ``BackendError``."""
+        return await self.objects(_tasks_path(service))
 
     async def call(self, method: str, path: str, node_id: str = "", body: Spec | None = None) -> Any:
         """Sends a request that changes nothing to a node's engine, without caching. Raises ``BackendError``."""

@@ -14,7 +14,7 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Protocol
+from typing import Any, Protocol
 from urllib.parse import parse_qsl, unquote
 
 from backends import folders
@@ -37,7 +37,7 @@ from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job
 from backends.change.stack.validity import violations
-from backends.change.steps import Lookup, Recorder, filters, image_segments, query, segment
+from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query, segment
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
 from backends.quoting import command_line
@@ -48,7 +48,10 @@ from backends.state.wording import listing
 _ORDER = ("DELETE", "networks", "secrets", "configs", "services")
 #: CLI output lines that are irrelevant here.
 _IGNORED_LINES = ("Since --detach=false was not specified", "In a future release, --detach=false")
-_REGISTRY_CONCURRENCY = 8
+#: Part of the engine's error about an update that changes the content of a secret or config.
+OTHER_CONTENT = "only updates to Labels"
+#: Number of concurrent registry lookups or validations.
+_CONCURRENCY = 8
 #: The variables that the CLI needs when it reads a file without variables: for its settings and credential helpers.
 _CLI_VARIABLES = re.compile(
     r"PATH|HOME|LANG|DISPLAY|(?:DOCKER|XDG|DBUS|GPG|GNUPG|PASSWORD_STORE|AWS|CLOUDSDK|GOOGLE|AZURE).*|(?i:\w+_proxy)"
@@ -83,8 +86,9 @@ class CliResponder:
         self.kept_networks: dict[str, list[str]] = {}
         """Maps the name of each existing stack network to its differences from the compose file."""
         self._kept: set[str] = set()
+        self._responses: dict[str, Any] = {}
         self._digests: dict[str, asyncio.Task[Json]] = {}
-        self._registry_slots = asyncio.Semaphore(_REGISTRY_CONCURRENCY)
+        self._registry_slots = asyncio.Semaphore(_CONCURRENCY)
 
     def digest(self, path: str, headers: Mapping[str, str]) -> asyncio.Task[Json]:
         """Starts a registry lookup, unless it has been made. The CLI would repeat it for each service."""
@@ -126,7 +130,9 @@ class CliResponder:
         if call.method == "GET" and collection == "distribution":
             return await self.digest(call.path, call.headers)
         if call.method == "GET":
-            response = await self._recorder.fetch(call.path, call.headers)
+            if call.path not in self._responses:  # the CLI lists the secrets and configs again for each service
+                self._responses[call.path] = await self._recorder.fetch(call.path, call.headers)
+            response = self._responses[call.path]
             if path == "/services":
                 self.services |= {item["ID"]: item for item in response or ()}
             if path == "/networks" and STACK_LABEL in call.path:
@@ -283,6 +289,7 @@ async def record_writes(
         kind = call.path.split("/")[1]
         return _ORDER.index("DELETE" if call.method == "DELETE" else kind), str(as_object(call.body).get("Name"))
 
+    updates = await _service_updates(responder, recorder, networks)
     without_credentials: list[str] = []
     for call in sorted(responder.writes, key=write_order):
         path, _, params = call.path.partition("?")
@@ -302,31 +309,13 @@ async def record_writes(
         id, name = rest.removesuffix("/update"), str(body.get("Name", ""))
         existing = responder.services.get(id) if kind == "service" else await recorder.get(f"/{collection}/{id}")
         before = as_object((existing or {}).get("Spec"))
-        after = (
-            reconciled_spec(before, body, networks, recorder.api_version)
-            if kind == "service"
-            else _same_data(before, body)
-        )
-        if kind != "service" or after != before:
-            checkable = _without_new(after, networks) if kind == "service" else body
-            objection = await recorder.validate_update(kind, id, checkable)
-            if objection:
-                _check_values(request, [call] if kind == "service" else [], listed, recorder.api_version, locate)
-                text = f"service {name.removeprefix(f'{request.name}_')}: {objection}" if kind == "service" else ""
-                changed = "only updates to Labels" in objection
-                text = (
-                    text or f"{kind} {name}{' already exists with different content' if changed else f': {objection}'}"
-                )
-                located = locate(text)
-                suggestion = located.suggestion or ("" if kind == "service" else "give it a new name in the file")
-                if "mode change is not allowed" in objection:
-                    cause = "a job" if is_job(body) else "a global service" if replicas(body) is None else "replicated"
-                    cause += " (as a service is if another waits for it to complete)" * (
-                        is_job(body) and not request.is_docker
-                    )
-                    located = replace(located, message=f"{name} is to become {cause}, but Swarm cannot change a mode")
-                    suggestion = f"first run {command_line('docker service rm', name)}"
-                raise BadCommand(replace(located, suggestion=suggestion))
+        if kind == "service":
+            after, objection = updates[id]
+        else:
+            after, objection = _same_data(before, body), await recorder.validate_update(kind, id, body)
+        if objection:
+            _check_values(request, [call] if kind == "service" else [], listed, recorder.api_version, locate)
+            raise BadCommand(_update_error(request, kind, body, objection, locate))
         write = after != before or is_job(before)
         if kind == "service" and not write and _has_credentials(call):
             # Stored credentials cannot be read, and missing ones may be why the service is not running.
@@ -349,6 +338,50 @@ async def record_writes(
         )
     if all(step.reads for step in recorder.steps):
         recorder.warnings = [text for text in recorder.warnings if not is_digest_warning(text)]
+
+
+async def _service_updates(
+    responder: CliResponder, recorder: Recorder, networks: dict[str, str]
+) -> dict[str, tuple[Spec, str]]:
+    """Returns the spec to send for each existing service, with the engine's error about it, by service ID."""
+    slots = asyncio.Semaphore(_CONCURRENCY)
+
+    async def validated(id: str, body: Spec) -> tuple[str, tuple[Spec, str]]:
+        async with slots:
+            before = as_object(nested(responder.services.get(id), "Spec"))
+            after = reconciled_spec(before, body, networks, recorder.api_version)
+            error = (
+                "" if after == before else await recorder.validate_update("service", id, _without_new(after, networks))
+            )
+            return id, (after, error)
+
+    paths = ((ApiCall(call.method, call.path).parsed, call) for call in responder.writes)
+    tasks = [
+        asyncio.create_task(validated(path.name, as_object(call.body)))
+        for path, call in paths
+        if (path.collection, path.action) == ("services", "update")
+    ]
+    try:
+        return dict(await asyncio.gather(*tasks))
+    finally:
+        for task in tasks:
+            task.cancel()
+
+
+def _update_error(request: StackDeploy, kind: str, body: Spec, objection: str, locate: Locate) -> FlagError:
+    """Converts the engine's error about an update to an error at its place in the Compose files."""
+    name = str(body.get("Name", ""))
+    if kind != "service":
+        problem = " already exists with different content" if OTHER_CONTENT in objection else f": {objection}"
+        located = locate(f"{kind} {name}{problem}")
+        return replace(located, suggestion=located.suggestion or "give it a new name in the file")
+    located = locate(f"service {name.removeprefix(f'{request.name}_')}: {objection}")
+    if "mode change is not allowed" not in objection:
+        return located
+    mode = "a job" if is_job(body) else "global" if replicas(body) is None else "replicated"
+    cause = ", as it does if another service waits for it to complete" if is_job(body) and not request.is_docker else ""
+    message = f"{name} would become {mode}{cause}, but Swarm cannot change the mode of a service"
+    return replace(located, message=message, suggestion=f"first run {command_line('docker service rm', name)}")
 
 
 def _has_credentials(call: CliRequest) -> bool:
@@ -411,6 +444,8 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
 
     The engine would reject it too, but only after the stack's other objects had been created.
     """
+    if not nested(body, "EndpointSpec", "Ports"):
+        return
     name = str(body["Name"]).removeprefix(f"{request.name}_")
     errors = [
         replace(locate(f"service {name}: {conflict.message}", "ports"), suggestion=conflict.suggestion)

@@ -69,7 +69,7 @@ def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
 
     Swarm would restart tasks for those. ``stored`` is the old spec ``before``, normalized for comparison.
     """
-    if _comparable(path, stored) == _comparable(path, after):
+    if stored == after or _comparable(path, stored) == _comparable(path, after):
         return before
     if isinstance(after, dict) and isinstance(before, dict):
         merged = {

@@ -61,8 +61,9 @@ async def run_docker(
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            writer.write(await _reply(reader, handler, api_version, failed))
-            await writer.drain()
+            while True:
+                writer.write(await _reply(reader, handler, api_version, failed))
+                await writer.drain()
         except (asyncio.IncompleteReadError, ConnectionError):
             pass  # the CLI exited, or held an idle connection
         finally:
@@ -134,11 +135,8 @@ async def _body(reader: asyncio.StreamReader, headers: Mapping[str, str]) -> byt
 
 
 def _http(status: int, value: Json = None, api_version: str = "") -> bytes:
-    """Builds an HTTP response for the docker CLI.
-
-    It includes ``Connection: close``. Otherwise the CLI would try to reuse the connection after it has been closed.
-    """
+    """Builds an HTTP response for the docker CLI."""
     body = b"" if value is None else json.dumps(value).encode()
     size = "" if status == 204 else f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
     version = f"Api-Version: {api_version}\r\nOstype: linux\r\n" if api_version else ""
-    return f"HTTP/1.1 {status} -\r\n{version}{size}Connection: close\r\n\r\n".encode() + body
+    return f"HTTP/1.1 {status} -\r\n{version}{size}\r\n".encode() + body

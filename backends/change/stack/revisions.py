@@ -127,6 +127,8 @@ class StackState:
             return frozenset()
         ids = {network_name: id for id, network_name in self.network_names.items()}
         recorded, current = with_targets(self.data.services[name], ids), self.services[name]["Spec"]
+        if recorded == current:
+            return frozenset()
         by_hand = frozenset(change.path for change in _changes(recorded, started(current)))
         return by_hand & {change.path for change in changes(current, after)}
 
