@@ -79,7 +79,7 @@ class Inspector:
 
     async def read_services(self, ids: Collection[str]) -> None:
         """Reads many services and their tasks with two requests, for ``service`` and ``tasks``."""
-        services = {each.get("ID"): each for each in await self.objects("/services")}
+        services = {str(each.get("ID")): each for each in await self.objects("/services")}
         tasks: dict[Any, list[Spec]] = {}
         for task in await self.objects("/tasks"):
             tasks.setdefault(task.get("ServiceID"), []).append(task)
