@@ -132,19 +132,19 @@ class Plan(PlanSummary):
 
     @property
     def steps(self) -> tuple[ApiCall, ...]:
-        """All API calls of the docker command, including read-only ones.
+        """All API calls of the docker command, including read-only ones, for display.
 
         Empty if the plan was made from cached data alone, without contacting the engine.
         """
-        return (*self.compiled.steps, *self.compiled.housekeeping) if self.compiled is not None else ()
+        if self.compiled is None or (stack := self.compiled.stack) is None:
+            return self.compiled.steps if self.compiled is not None else ()
+        steps = (*self.compiled.steps, *self.compiled.housekeeping)
+        return tuple(replace(step, body=stack.masked(step.body)) for step in steps)
 
     @property
     def requests(self) -> list[dict[str, Json]]:
         """The exact API requests, in order, as ``[{"method", "path", "body"}]``."""
-        stack = self.compiled.stack if self.compiled is not None else None
-        return [
-            (step if stack is None else replace(step, body=stack.masked(step.body))).as_json() for step in self.steps
-        ]
+        return [step.as_json() for step in self.steps]
 
 
 async def plan(

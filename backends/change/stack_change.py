@@ -8,6 +8,9 @@ from typing import Any
 
 from backends.change.cli.flag_error import FilePosition
 
+#: The fields of a service spec that may hold a secret variable.
+_FREE_TEXT = frozenset({"Env", "Command", "Args", "Test", "Labels", "Options"})
+
 DependsOn = Mapping[str, Mapping[str, str]]
 """For each service, the Compose condition for each of its dependencies. Names are those in the swarm."""
 
@@ -72,10 +75,16 @@ class StackChange:
     mask: Callable[[str], str] = field(default=str, compare=False, repr=False)
     """Replaces the values of the project's secret variables in a text with ``***``."""
 
-    def masked(self, value: Any) -> Any:
-        """Applies ``mask`` to each string in a JSON value."""
+    def masked(self, value: Any, path: tuple[str, ...] = ()) -> Any:
+        """Applies ``mask`` to the free text in the part of a service spec at ``path``.
+
+        Names and images are left alone, because a weak password may be a word such as ``postgres``.
+        """
         if isinstance(value, dict):
-            return {key: self.masked(member) for key, member in value.items()}
+            return {key: self.masked(member, (*path, key)) for key, member in value.items()}
         if isinstance(value, list):
-            return [self.masked(member) for member in value]
-        return self.mask(value) if isinstance(value, str) else value
+            return [self.masked(member, path) for member in value]
+        if not isinstance(value, str) or _FREE_TEXT.isdisjoint(path) or path[-1].startswith("com.docker.stack."):
+            return value
+        name, equals, text = value.partition("=") if "Env" in path else ("", "", value)
+        return f"{name}{equals}{self.mask(text)}"

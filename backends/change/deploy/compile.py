@@ -22,7 +22,7 @@ from backends.change.stack.compile import intercept, record_writes
 from backends.change.stack.compose_file import locate_cli_error
 from backends.change.stack.history import plan_revision
 from backends.change.stack.order import COMPLETED, HEALTHY, in_dependency_order
-from backends.change.stack.revisions import list_objects, read_stack
+from backends.change.stack.revisions import list_objects, read_revisions, read_stack
 from backends.change.steps import Recorder
 from backends.redaction import redacted_text
 from backends.state.wording import listing
@@ -47,7 +47,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     services = as_object(project.model.get("services"))
     images = {str(service.get("image")) for service in services.values()}
     # The revisions are read first, so that a deploy that ends while this one is planned is noticed.
-    state = await read_stack(recorder.engine, request.name)
+    revisions = await read_revisions(recorder.engine, request.name)
     responder = await intercept(request, recorder, env, ("-",), file.text.encode(), locate, images)
     for call in responder.writes:
         content = file.contents.get((call.path.split("/")[1], str(as_object(call.body).get("Name"))))
@@ -55,6 +55,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
             as_object(call.body)["Data"] = base64.b64encode(content).decode()
         if call.path.startswith("/services/") and (mode := file.modes.get(str(as_object(call.body).get("Name")))):
             as_object(call.body)["Mode"] = dict(mode)
+    state = await read_stack(recorder.engine, request.name, revisions)
     rotation = Rotation(recorder, state, keeps_manual=not request.options.flag("reset-rotated"))
     responder.writes = await rotation.rewrite(responder.writes)
     # As with docker compose, a service whose profile is not active is left alone.

@@ -211,7 +211,7 @@ def _image(
     lacking = _lacking(need, nodes, results)
     # An existing service may have stored credentials, which cannot be read.
     is_certain = reply is RegistryResult.MISSING or (reply is RegistryResult.DENIED and planned.before is None)
-    if len(lacking) == len(planned.candidates):
+    if len(lacking) == len(nodes):
         report = error if is_certain else warning
         yield report(f"{cause}, and no node that may run it has the image", suggestion=fix), ("image",)
     elif lacking:

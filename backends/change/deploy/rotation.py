@@ -153,12 +153,14 @@ class Rotation:
             base, key = entry[f"{noun}Name"], reference_key(spec["Name"], noun, entry)
             name, id = self._chosen.get((noun, base), (base, entry[f"{noun}ID"]))
             self.declared[key] = name
-            last = (self.state.data.declared.get(key) or base) if running else name
+            gone = (old for each, old in rotated if each == noun and old == base and (noun, old) not in self._existing)
+            last = (self.state.data.declared.get(key) or base) if running else next(gone, name)
             replacements = rotated.get((noun, last), {})
             current = replacements.get(key) if running else next(iter(replacements.values()), None)
             if current not in (None, name):
                 subject = f"The {noun.lower()} {last} of {spec['Name']} was rotated by hand to {current}"
-                if self.keeps_manual and name == last and (noun, name) in self._existing:
+                # If the last version has been removed, there is no telling whether the file has changed.
+                if self.keeps_manual and (name == last or (noun, last) not in self._existing):
                     name, id = str(current), self._existing[noun, str(current)]["ID"]
                     self.cautions.append(f"{subject}. That is kept: update the file, or undo it with --reset-rotated.")
                 else:
@@ -174,7 +176,7 @@ class Rotation:
             return False
         if (noun, current) in named or any(current in each.data.declared.values() for each in self.state.revisions):
             return False
-        if (original := self._existing.get((noun, last or base))) is None:
+        if last is not None or (original := self._existing.get((noun, base))) is None:
             return last is not None or current.startswith(base)
         return bool(self._existing.get((noun, current), original)["CreatedAt"] > original["CreatedAt"])
 

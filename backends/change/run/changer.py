@@ -44,7 +44,13 @@ from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, build_result, target_label
 from backends.change.run.send import recheck, send, with_outcome
-from backends.change.run.stack_run import StackRun, discard_superseded, record_result, stopped_meanwhile
+from backends.change.run.stack_run import (
+    StackRun,
+    changed_by_others,
+    discard_superseded,
+    record_result,
+    stopped_meanwhile,
+)
 from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, NodeWatch, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
@@ -510,7 +516,7 @@ class Changer:
                 problem = back[0].message
             elif back.compiled.stack and back.compiled.stack.newest not in (failed.outcome.revision, stack.newest):
                 problem = "someone else has deployed since"
-            elif names := _changed_by_others(back, stopped):
+            elif names := await changed_by_others(self.engine, prepared, failed.outcome):
                 problem = f"someone else has changed {listing(names)} since"
             else:
                 result = await replace(self, tracker=None).apply(
@@ -579,25 +585,6 @@ class Changer:
         entry = with_outcome(result.outcome.entry or prepared.entry, result.outcome)
         with contextlib.suppress(OSError):  # the start is journaled; a full disk does not undo the change
             self.journal.append(entry.ended(result.status, result.message, result.seconds))
-
-
-def _changed_by_others(rollback: Prepared, were_stopped: Collection[str]) -> list[str]:
-    """Returns the services in which a rollback would undo a change by hand. Swarm's own rollback is not one."""
-    changed = {target.id for target in rollback.compiled.targets if target.manual_changes}
-    services = (rollback.snapshot.services.get(target.id) for target in rollback.compiled.targets)
-    return [
-        service.name
-        for service in services
-        if service is not None
-        and (
-            (service.is_stopped and service.name not in were_stopped)
-            or (service.id in changed and not _is_swarms_rollback(service))
-        )
-    ]
-
-
-def _is_swarms_rollback(service: Service) -> bool:
-    return service.update is not None and service.update.state.startswith("rollback")
 
 
 async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:

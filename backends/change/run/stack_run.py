@@ -12,6 +12,7 @@ from backends.change.deploy.requests import WAIT_TIMEOUT, ComposeDeploy, StackRo
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
+from backends.change.run.identity import fingerprint
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.unfinished import InUse, Operation, abandoned
 from backends.change.run.watch import Goal, progress_text, watch_all, watches
@@ -20,7 +21,7 @@ from backends.change.spec import as_object, nested, replicas
 from backends.change.stack import history
 from backends.change.stack.lock import StackLock
 from backends.change.stack.requests import StackDeploy, StackRemove
-from backends.change.stack.revisions import RevisionStatus, read_revisions
+from backends.change.stack.revisions import RevisionStatus, differences, read_revisions, read_stack
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, Lookup
 from backends.cluster_api import Cluster
@@ -51,6 +52,7 @@ class StackRun:
 
     def __post_init__(self) -> None:
         self._lock = StackLock(self.engine, self.change.name)
+        self._unsent = self.prepared.compiled.writes
 
     async def run(self, send: Callable[[], Awaitable[Outcome]]) -> Outcome:
         """Calls ``send`` under the lock. ``send`` must call ``before_write`` before each API request."""
@@ -68,14 +70,16 @@ class StackRun:
                 self.change = replace(self.change, baseline=b"")
                 outcome = await send()
                 return replace(outcome, warnings=(*outcome.warnings, f"No revision was recorded: {error}"))
+            complete = False
             try:
                 outcome = await send()
+                complete = outcome.state is OutcomeState.DONE
+                return await self._finish(replace(outcome, waited=self._waited))
             except asyncio.CancelledError:
-                with contextlib.suppress(BackendError, TimeoutError):
+                with contextlib.suppress(BackendError, TimeoutError):  # also if the revision exists by now
                     async with asyncio.timeout(_EXIT_TIMEOUT):
-                        await self._record(complete=False)
+                        await self._record(complete=complete)
                 raise
-            return await self._finish(replace(outcome, waited=self._waited))
         finally:
             await self._lock.release()
 
@@ -93,6 +97,7 @@ class StackRun:
     async def before_write(self, step: ApiCall, so_far: Outcome) -> str:
         """Waits until ``step`` may be sent. Returns the reason if it must not be sent."""
         compiled = self.prepared.compiled
+        self._unsent = compiled.writes[len(so_far.done) :]
         names = {*step.waits_for} - self._ready
         goals = watches(so_far, compiled, self.prepared.snapshot) if names else ()
         if awaited := tuple(goal for goal in goals if isinstance(goal, Watch) and goal.name in names):
@@ -101,7 +106,7 @@ class StackRun:
             failure = await self._wait(awaited, str(nested(step.body, "Name")))
             self._waited += self.clock.monotonic() - started
             if failure:
-                skipped = [str(nested(each.body, "Name")) for each in compiled.writes[len(so_far.done) :]]
+                skipped = [str(nested(each.body, "Name")) for each in self._unsent]
                 return f"{failure.rstrip('.')}. Stopped there; not changed: {listing(skipped, 6)}."
         self._ready |= names
         try:
@@ -145,8 +150,8 @@ class StackRun:
         if not self.change.number or not (complete or self._has_sent):
             return ""
         await self._lock.confirm()
-        status = RevisionStatus.UNCONFIRMED if complete else RevisionStatus.FAILED
-        return await history.record(self.engine, self.change, self.prepared.plan.redacted_command, status)
+        unsent = None if complete else {str(nested(step.body, "Name")) for step in self._unsent}
+        return await history.record(self.engine, self.change, self.prepared.plan.redacted_command, unsent)
 
     async def _finish(self, outcome: Outcome) -> Outcome:
         """Records the revision, and removes what is no longer needed. A failure here is only a warning."""
@@ -166,6 +171,28 @@ class StackRun:
                 except BackendError as error:
                     warnings.append(f"The old {step.effects[0].kind} {step.effects[0].name} was not removed: {error}")
         return replace(outcome, warnings=tuple(warnings), revision=revision)
+
+
+async def changed_by_others(engine: Lookup, failed: Prepared, outcome: Outcome) -> list[str]:
+    """Returns the services in which undoing a failed change would also undo someone else's. Raises ``BackendError``."""
+    change, before = failed.compiled.stack, failed.snapshot.services
+    assert change is not None
+    state = await read_stack(engine, change.name)
+    restored = next((each.data.services for each in state.revisions if each.number == change.undo), {})
+    writes = [step for step in outcome.done if step.parsed.collection == "services"]
+    # What the failed change has left of each service that it wrote; ``None`` if it has removed it.
+    ours: dict[str, str | None] = {before[step.parsed.name].name: None for step in writes if step.method == "DELETE"}
+    ours |= {
+        step.body["Name"]: fingerprint("services", step.body, engine.api_version)
+        for step in writes
+        if isinstance(step.body, dict)
+    }
+    current = {name: fingerprint("services", item) for name, item in state.services.items()}
+    names = {
+        each.name for each in differences(restored, state.specs) if current.get(each.name) != ours.get(each.name, "")
+    }
+    stopped = {name for name, item in state.services.items() if nested(item, "Spec", "Labels", STOPPED_LABEL)}
+    return sorted(names | stopped - {service.name for service in before.values() if service.is_stopped})
 
 
 def stopped_meanwhile(compiled: Compiled, goals: Sequence[Goal], snapshot: Snapshot) -> str:

@@ -34,7 +34,7 @@ from backends.change.stack.limits import check_referenced_files, checked_file
 from backends.change.stack.reconcile import reconciled_spec
 from backends.change.stack.relay import CliRequest, docker_cli, run_docker
 from backends.change.stack.requests import StackDeploy, StackRemove
-from backends.change.stack.revisions import StackState, read_stack
+from backends.change.stack.revisions import StackState, read_revisions, read_stack
 from backends.change.stack.stopping import is_job
 from backends.change.stack.validity import violations
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query, segment
@@ -186,14 +186,15 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
         check_referenced_files(file, os.path.dirname(env.absolute(paths[0])))
     hints = DeployHints(request, files, env)
     try:
-        state = await read_stack(recorder.engine, request.name)
+        revisions = await read_revisions(recorder.engine, request.name)
     except ApiError as error:  # a proxy may forbid listing configs, which docker does not need
         recorder.warnings.append(f"No revision is recorded: {error}")
-        state = None
+        revisions = None
     responder = await intercept(request, recorder, env, paths, stdin, hints.error)
     recorder.warnings += hints.warnings()
+    state = None if revisions is None else await read_stack(recorder.engine, request.name, revisions)
     await record_writes(request, responder, recorder, env, hints.error, state)
-    if state is not None and (state.drift or any(not step.reads for step in recorder.steps)):
+    if state is not None and any(not step.reads for step in recorder.steps):
         specs = (call.body for call in responder.writes if call.path.startswith("/services/") and call.body)
         try:
             plan_revision(

@@ -7,7 +7,7 @@ import getpass
 import gzip
 import os
 import socket
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import replace
 
 import msgspec
@@ -100,10 +100,13 @@ def plan_revision(
     Call it after the command's writes are queued. Raises ``BadCommand`` if the revision would be too large.
     """
     writes, specs = [step for step in recorder.steps if not step.reads], state.specs
+    planned = {str(nested(step.body, "Name")): step.body for step in writes if step.parsed.collection == "services"}
+    covered = {*recorder.unchanged, *(step.parsed.name for step in writes)}
+    left_alone = {name for name, item in state.services.items() if item["ID"] not in covered}
+    declared = _declared_except(left_alone, declared, state.data.declared)
     recorder.stack = replace(without_revision(state), action=action, depends_on=depends_on, declared=declared)
     if not writes and not _is_outdated(state, depends_on, declared):
         return state.revisions
-    planned = {str(nested(step.body, "Name")): step.body for step in writes if step.parsed.collection == "services"}
     if len(encoded(RevisionData(services=specs | {name: as_object(b) for name, b in planned.items()}))) > MAX_BYTES:
         message = f"The service specs of {state.name} take more than {MAX_BYTES >> 10} KiB when compressed"
         raise refuse(message, "STACK", "put large values into configs, or split the stack")
@@ -139,6 +142,12 @@ def plan_revision(
     return tuple(kept)
 
 
+def _declared_except(services: Container[str], new: Mapping[str, str], old: Mapping[str, str]) -> dict[str, str]:
+    """Returns ``RevisionData.declared`` after a deploy that has not reached ``services``."""
+    kept = {key: name for key, name in old.items() if key.partition(" ")[0] in services}
+    return {key: name for key, name in new.items() if key.partition(" ")[0] not in services} | kept
+
+
 def _is_outdated(state: StackState, depends_on: DependsOn, declared: Mapping[str, str]) -> bool:
     """Returns whether a command that changes no service must still record a revision."""
     if state.newest is None or state.newest.status == RevisionStatus.FAILED:
@@ -168,10 +177,15 @@ async def record_baseline(engine: Lookup, change: StackChange, *, after_crash: b
     await _write(engine, change.name, change.undo, RevisionStatus.BASELINE, data)
 
 
-async def record(engine: Lookup, change: StackChange, command: str, status: RevisionStatus) -> str:
-    """Stores the stack's current state as the planned revision, and returns its ID. Raises ``BackendError``."""
-    state = await read_stack(engine, change.name, ())
-    data = _data(state, change.action, command, change.depends_on, change.declared)
+async def record(engine: Lookup, change: StackChange, command: str, unsent: Collection[str] | None) -> str:
+    """Stores the stack's current state as the planned revision, and returns its ID. Raises ``BackendError``.
+
+    If the change has stopped partway, ``unsent`` names the services that it has not reached.
+    """
+    state = await read_stack(engine, change.name, None if unsent else ())
+    declared = _declared_except(unsent or (), change.declared, state.data.declared)
+    data = _data(state, change.action, command, change.depends_on, declared)
+    status = RevisionStatus.UNCONFIRMED if unsent is None else RevisionStatus.FAILED
     return await _write(engine, change.name, change.number, status, data)
 
 

@@ -77,7 +77,7 @@ class StackLock:
     async def acquire(self) -> None:
         """Raises ``LockUnavailable`` if the lock is in use, and ``BackendError`` for other failures."""
         # Its name tells other changes in this process that this one is in use.
-        self._heartbeat = asyncio.create_task(self._keep_renewing(), name=self._token)
+        self._heartbeat = self._heartbeat or asyncio.create_task(self._keep_renewing(), name=self._token)
         for _ in range(3):
             self._renewed = time.time()
             try:

@@ -141,15 +141,12 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
 
 def _masked(change: FieldChange, stack: StackChange | None) -> FieldChange:
     """Hides secret variables in a new value. The old value may have an older secret in the same place."""
-    if stack is None or (after := stack.masked(change.after)) == change.after:
-        return change if stack is None else replace(change, before=stack.masked(change.before))
-    before = (
-        [HIDDEN]
-        if isinstance(change.before, list)
-        else HIDDEN
-        if isinstance(change.before, str)
-        else stack.masked(change.before)
-    )
+    if stack is None:
+        return change
+    before, after = (stack.masked(value, change.path) for value in (change.before, change.after))
+    if after != change.after and isinstance(before, str | list):
+        name = f"{change.path[-1]}=" if "Env" in change.path else ""
+        before = [HIDDEN] if isinstance(before, list) else f"{name}{HIDDEN}"
     return replace(change, before=before, after=after)
 
 

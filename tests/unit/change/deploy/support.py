@@ -42,6 +42,7 @@ class Shop:
         env = CommandEnvironment(
             environ={"PATH": os.environ["PATH"], "HOME": str(self.folder)},
             folder=str(self.folder),
+            state=str(self.folder),
             credentials=lambda _: "",
         )
         return await self.harness.changer.prepare(parse_line(line), env, expected=())

@@ -69,10 +69,10 @@ async def test_drift_is_reported_kept_as_a_revision_and_undone_first(shop):
 
 async def test_a_failed_dependency_stops_the_deploy_and_rolls_it_back(shop):
     web = {"depends_on": {"db": {"condition": "service_healthy"}}}
-    shop.write({"db": {}, "web": web})
+    shop.write({"db": {}, "web": web, "old": {}})
     await shop.do()
-    shop.write({"db": BROKEN, "web": web | {"image": "httpd"}})
-    result = await shop.apply(await shop.plan(f"{DEPLOY} --rollback-on-failure"))
+    shop.write({"db": BROKEN, "web": web | {"image": "httpd"}, "new": {}})
+    result = await shop.apply(await shop.plan(f"{DEPLOY} --prune --rollback-on-failure"))
     assert result.status == "failing"
     assert "Stopped there; not changed: s_web. s rolled back to revision 1" in result.text
     assert await shop.history() == [
@@ -81,6 +81,7 @@ async def test_a_failed_dependency_stops_the_deploy_and_rolls_it_back(shop):
         (3, "deployed", "rollback to 1"),
     ]
     assert (image(shop, "db"), image(shop, "web")) == ("nginx", "nginx")
+    assert shop.names("service") == ["s_db", "s_old", "s_web"]
     assert "PreviousSpec" not in shop.world.find("service", "s_web")
 
 
@@ -113,19 +114,23 @@ async def test_the_state_after_a_failure_is_restored_by_undo_but_is_no_default_t
     assert (await shop.state()).default_target().number == 1
 
 
-async def test_a_failed_deploy_is_not_rolled_back_over_a_colleagues_change(shop, monkeypatch):
+@pytest.mark.parametrize(
+    ("theirs", "name"),
+    [("update --image httpd s_web", "s_web"), ("create --name s_x -l com.docker.stack.namespace=s nginx", "s_x")],
+)
+async def test_a_failed_deploy_is_not_rolled_back_over_a_colleagues_change(shop, monkeypatch, theirs, name):
     shop.write({"web": {}})
     await shop.send()
     shop.write({"web": BROKEN})
     prepared, follow = await shop.plan(f"{DEPLOY} --rollback-on-failure"), Changer.follow
 
     async def fixed_meanwhile(*args, **more):
-        await shop.send("docker service update --no-resolve-image --image httpd s_web")
+        await shop.send(f"docker service {theirs}")
         return await follow(*args, **more)
 
     monkeypatch.setattr(Changer, "follow", fixed_meanwhile)
-    assert "s was not rolled back: someone else has changed s_web since" in (await shop.apply(prepared)).text
-    assert image(shop, "web") == "httpd"
+    assert f"s was not rolled back: someone else has changed {name} since" in (await shop.apply(prepared)).text
+    assert image(shop, "web") != "nginx"
 
 
 async def test_docker_stack_deploy_works_where_configs_cannot_be_created(shop, monkeypatch):
@@ -273,3 +278,16 @@ async def test_the_state_that_a_killed_deploy_left_is_no_default_target(shop):
     await shop.send()
     assert (await shop.history())[1] == (2, "baseline", "left by an interrupted change")
     assert (await shop.state()).default_target().number == 1
+
+
+async def test_stacks_json_of_0_8_0_tells_manual_changes_of_a_stack_without_revisions(shop):
+    shop.write({"web": {"environment": {"V": "1"}}})
+    await shop.send()
+    await shop.harness.cluster.engine.call("DELETE", "/configs/dnet-tui.s.revision-1")
+    values = {"Mode/Replicated/Replicas": "eab60100", "TaskTemplate/ContainerSpec/Env/V": "78b3cab7"}
+    stored = {"line": "docker stack deploy -c /s.yml s", "salt": "5a17", "values": {"s_web": values}}
+    (shop.folder / "stacks.json").write_text(json.dumps({f"{shop.world.cluster['ID']}/s": stored}))
+    await shop.send("docker service update --replicas 3 s_web")
+    shop.write({"web": {"environment": {"V": "2"}}})
+    changed = (await shop.plan()).plan.services[0].values
+    assert {value.label: value.manually_changed for value in changed} == {"env V": False, "replicas": True}

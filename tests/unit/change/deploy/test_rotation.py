@@ -9,6 +9,7 @@ import json
 import pytest
 
 from backends.change.stack import history
+from tests.contract.test_recover import Interruption
 from tests.unit.change.deploy.support import DEPLOY, needs_compose
 
 pytestmark = needs_compose
@@ -102,12 +103,46 @@ async def test_a_new_or_renamed_service_gets_the_version_that_was_rotated_by_han
     assert not (await shop.plan()).changes
 
 
+async def test_a_rotation_by_hand_is_kept_after_the_old_version_was_removed(shop):
+    write(shop)
+    await shop.send()
+    await rotate_by_hand(shop)
+    await shop.send("docker secret rm s_pw")
+    for version in "12":
+        write(shop, environment={"V": version})
+        assert "That is kept" in " ".join((await shop.send()).cautions)
+        assert "s_pw_2026" in shop.mounted("web")
+    await shop.send(f"{DEPLOY} --reset-rotated")
+    assert "s_pw" in shop.mounted("web")
+
+
+async def test_a_rotation_by_hand_outlasts_a_deploy_that_did_not_reach_its_service(shop, monkeypatch):
+    write(shop)
+    await shop.send()
+    await rotate_by_hand(shop)
+    write(shop, "two")
+    prepared = await shop.plan()
+    await Interruption(shop.harness, monkeypatch, 2, arrives=False).kill(shop.apply(prepared))
+    write(shop)
+    assert "That is kept" in " ".join((await shop.send()).cautions)
+    assert "s_pw_2026" in shop.mounted("web")
+
+
+async def test_a_weak_password_does_not_mask_names(shop):
+    for password in ("secret", "postgres"):
+        shop.write({"postgres": {"image": "postgres", "environment": {"DB_PASSWORD": "${DB_PASSWORD}"}}})
+        (shop.folder / ".env").write_text(f"DB_PASSWORD={password}")
+        plan = await shop.send()
+    assert [(value.before, value.after) for value in plan.services[0].values] == [("***", "***")]
+    assert '"Name": "s_postgres"' in json.dumps(plan.requests)
+
+
 async def test_a_secret_variable_is_masked_wherever_it_is_used(shop):
     shop.write({"web": {"command": ["check", "${DB_PASSWORD}"]}})
     for password in ("Xy9hunter2", "Zq7hunter3"):
         (shop.folder / ".env").write_text(f"DB_PASSWORD={password}")
         plan = await shop.send()
-        assert "hunter" not in f"{plan.lines} {plan.services} {plan.variables} {plan.requests}"
+        assert "hunter" not in f"{plan.lines} {plan.services} {plan.variables} {plan.steps}"
     assert plan.services[0].values[0].after == "check ***"
     assert "hunter" not in shop.harness.path.read_text()
 
