@@ -183,7 +183,7 @@ async def changed_by_others(engine: Lookup, failed: Prepared, outcome: Outcome) 
     # What the failed change has left of each service that it wrote; ``None`` if it has removed it.
     ours: dict[str, str | None] = {before[step.parsed.name].name: None for step in writes if step.method == "DELETE"}
     ours |= {
-        step.body["Name"]: fingerprint("services", step.body, engine.api_version)
+        str(step.body["Name"]): fingerprint("services", step.body, engine.api_version)
         for step in writes
         if isinstance(step.body, dict)
     }
