@@ -119,7 +119,7 @@ METRICS = Part("metrics", "protocol procfs metrics", "enum, json, resource, zlib
 PORT_TEST = Part("port test", "protocol server ports", "json, typing, zlib", "optional")
 PROBE = Part(
     "network probe",
-    "protocol procfs server tables ports namespaces netlink sending reading sniffing capturing probe",
+    "protocol procfs server tables ports namespaces netlink sending firewall reading sniffing capturing web probe",
     "ctypes, json, zlib",
     "required",
 )

@@ -14,6 +14,14 @@ class FaultCause(StrEnum):
     Order matters: ``dnet-tui doctor`` lists later members first.
     """
 
+    # reverse proxies
+    NO_ROUTER = "no-router"
+    MISPLACED_LABELS = "misplaced-labels"
+    INVALID_LABELS = "invalid-labels"
+    PORT_LABEL = "port-label"
+    PROXY_NETWORK = "proxy-network"
+    CERTIFICATE = "certificate"
+    HTTP_ERROR = "http-error"
     # names
     NAME_NOT_FOUND = "name-not-found"
     DNS_BROKEN = "dns-broken"
@@ -44,6 +52,7 @@ class FaultCause(StrEnum):
     INTERFACE_TAKEN_OVER = "interface-taken-over"
     INTERFACE_DOWN = "interface-down"
     NO_ROUTE = "no-route"
+    BRIDGE_PORT = "bridge-port"
     # between nodes
     VXLAN_BLOCKED = "vxlan-blocked"
     GOSSIP_BLOCKED = "gossip-blocked"
@@ -64,10 +73,14 @@ class FaultCause(StrEnum):
     DOCKER_RULES_LOST = "docker-rules-lost"
     STALE_PORT_RULE = "stale-port-rule"
     FORWARDING_OFF = "forwarding-off"
+    REVERSE_PATH_FILTER = "reverse-path-filter"
+    TRAFFIC_CONTROL = "traffic-control"
+    KERNEL_SETTING = "kernel-setting"
     KERNEL_MODULE = "kernel-module"
     ENGINE_HUNG = "engine-hung"
     NODE_DOWN = "node-down"
     # anything else
+    PACKET_DROPPED = "packet-dropped"
     NO_ANSWER = "no-answer"
 
 

@@ -6,7 +6,7 @@ Each request runs in the network namespace that it names.
 from collections.abc import Callable
 from typing import Any
 
-from backends.on_node import capturing, netlink, ports, reading, sending, sniffing
+from backends.on_node import capturing, firewall, netlink, ports, reading, sending, sniffing, web
 from backends.on_node.namespaces import PROCESSES, enter
 from backends.on_node.server import in_parallel, serve, write_part
 
@@ -54,6 +54,8 @@ HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
         request.get("marker", ""),
     ),
     "mark": ports.mark,
+    **firewall.HANDLERS,
+    **web.HANDLERS,
 }
 
 

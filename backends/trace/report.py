@@ -85,6 +85,8 @@ class TraceReport:
     nodes: tuple[NodeAccess, ...] = ()
     """How each node was accessed, or why it could not be."""
     at: float = field(default=0.0, compare=False)
+    remarks: tuple[NetworkFault, ...] = ()
+    """Problems that were found on the path, but do not stop this connection."""
 
     @property
     def first(self) -> TracedPath:
@@ -127,6 +129,10 @@ class TraceReport:
                 for hop in self.first.hops
             ],
             "also": self.impact,
+            "remarks": [
+                {"cause": one.cause.value, "message": one.message, "fix": one.fix, "fix_on": one.fix_on}
+                for one in self.remarks
+            ],
             "seconds": round(self.seconds, 2),
             "message": self.message,
             "fix": fault.fix if fault is not None else "",
