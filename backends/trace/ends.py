@@ -43,6 +43,10 @@ class TraceEnd:
     """Host name or IP address of a target outside the swarm."""
     backends: tuple[TraceEndpoint, ...] = ()
     """Containers behind a published port of a node."""
+    typed: str = ""
+    """The DNS name that the user typed for the target, such as an alias; empty for the object's own name."""
+    address: str = ""
+    """The only address of the target to test; empty for all that the source can use."""
 
     @property
     def is_replica(self) -> bool:

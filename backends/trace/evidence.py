@@ -108,9 +108,8 @@ def names_of(end: TraceEnd) -> list[str]:
     """Returns the DNS names of the destination of a connectivity test, such as ``web`` and ``tasks.web``."""
     if end.host or end.is_node:
         return [end.host] if end.host and not is_address(end.host) else []
-    if end.service is not None:
-        return [end.service.name, f"tasks.{end.service.name}"]
-    return [end.name]
+    own = [end.service.name, f"tasks.{end.service.name}"] if end.service is not None else [end.name]
+    return list(dict.fromkeys(filter(None, (end.typed, *own))))
 
 
 class Tester:
