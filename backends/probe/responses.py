@@ -93,6 +93,15 @@ class InitProcess(Value, frozen=True, kw_only=True):
     pid: int
 
 
+class Rules(Value, frozen=True, kw_only=True):
+    """The iptables rules and chain policies of one network namespace.
+
+    Each item is a table name followed by a line of ``iptables-save -c``, such as ``filter [3:180] -A INPUT -j DROP``.
+    """
+
+    rules: tuple[str, ...] = ()
+
+
 class NodeNetState(Value, frozen=True, kw_only=True):
     """State of a node's host network namespace."""
 
@@ -103,6 +112,7 @@ class NodeNetState(Value, frozen=True, kw_only=True):
     """Kernel modules that are neither loaded nor available."""
     rules: tuple[str, ...] = ()
     """``TABLE [PACKETS:BYTES] -A CHAIN …`` for each relevant rule, and ``TABLE :CHAIN POLICY …``."""
+    firewall: Rules = field(default_factory=Rules)
     sockets: tuple[Socket, ...] = ()
     """Listening sockets."""
     secrets: dict[str, int] = field(default_factory=dict)
@@ -205,15 +215,6 @@ class RouteResults(Value, frozen=True, kw_only=True):
     """The route that the kernel selects for each requested address, as ``ip route get`` shows it."""
 
     routes: tuple[KernelRoute, ...] = ()
-
-
-class Rules(Value, frozen=True, kw_only=True):
-    """The iptables rules and chain policies of one network namespace.
-
-    Each item is a table name followed by a line of ``iptables-save -c``, such as ``filter [3:180] -A INPUT -j DROP``.
-    """
-
-    rules: tuple[str, ...] = ()
 
 
 class ConnectAttempts(Value, frozen=True, kw_only=True):

@@ -1,0 +1,45 @@
+"""Describes a packet, and its way through one network namespace."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+
+class Traversal(StrEnum):
+    """The netfilter hooks that a packet passes."""
+
+    INPUT = "input"
+    """netdev ingress, prerouting and input."""
+    FORWARD = "forward"
+    """netdev ingress, prerouting, forward, postrouting and netdev egress."""
+    OUTPUT = "output"
+    """output, postrouting and netdev egress."""
+    BRIDGE = "bridge"
+    """netdev ingress on ``in_port``, the bridge family, and the IP hooks if ``bridge_netfilter`` is set."""
+
+
+@dataclass(frozen=True, slots=True)
+class Packet:
+    """A packet as it enters a namespace. An empty interface and a port of 0 are unknown."""
+
+    traversal: Traversal
+    protocol: str
+    """``tcp``, ``udp``, ``icmp`` (an echo, also of ICMPv6), ``esp`` or ``arp``."""
+    source: str
+    destination: str
+    """IPv4 or IPv6 address, before DNAT."""
+    source_port: int = 0
+    port: int = 0
+    size: int = 60
+    in_interface: str = ""
+    """The bridge, if the packet came through a bridge port."""
+    out_interface: str = ""
+    in_port: str = ""
+    """Bridge port, if known."""
+    out_port: str = ""
+    is_reply: bool = False
+    """True for a SYN-ACK, or a UDP or echo reply, whose conntrack state is established. Otherwise it is new."""
+    local_addresses: frozenset[str] = frozenset()
+    """The namespace's own addresses."""
+    bridge_netfilter: bool = False
