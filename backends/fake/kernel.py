@@ -201,26 +201,37 @@ def is_open(world: World, endpoint: FakeEndpoint, protocol: str, port: int, *, i
     )
 
 
-def rules(world: World, host: FakeHost) -> Iterator[str]:
-    """Yields Docker's iptables rules on a node as ``iptables-save -c`` lines, each prefixed with its table."""
+def rules(world: World, host: FakeHost) -> Obj:
+    """Returns Docker's iptables rules on a node, as a ``responses.Rules`` dict."""
+    return {"iptables": {"iptables": "".join(f"{line}\n" for line in _saved_rules(world, host))}}
+
+
+def _saved_rules(world: World, host: FakeHost) -> Iterator[str]:
+    """Yields the lines of ``iptables-save -c``."""
     bridges = [nic.name for nic in _of_node(world, host) if nic.kind == "bridge"]
     own = ("DOCKER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1", "DOCKER-ISOLATION-STAGE-2", "DOCKER-USER")
-    for chain in ("INPUT", "FORWARD", "OUTPUT", *own):
-        yield f"filter :{chain} {'DROP' if chain == 'FORWARD' else '-' if chain in own else 'ACCEPT'} [0:0]"
-    for chain in ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING", *own[:2]):
-        yield f"nat :{chain} {'-' if chain in own else 'ACCEPT'} [0:0]"
-    for chain in ("DOCKER-USER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1"):
-        yield f"filter [91822:7420113] -A FORWARD -j {chain}"
-    for name in bridges:
-        yield f"filter [1204:72240] -A FORWARD -o {name} -j DOCKER"
-        yield f"filter [0:0] -A DOCKER-ISOLATION-STAGE-1 -i {name} ! -o {name} -j DOCKER-ISOLATION-STAGE-2"
-        yield f"filter [0:0] -A DOCKER-ISOLATION-STAGE-2 -o {name} -j DROP"
-    if _GATEWAY in bridges:
-        yield f"filter [0:0] -A FORWARD -i {_GATEWAY} -o {_GATEWAY} -j DROP"
-    for chain in ("DOCKER-INGRESS", "DOCKER"):
-        yield f"nat [5120:307200] -A PREROUTING -m addrtype --dst-type LOCAL -j {chain}"
-    yield "nat [12:720] -A OUTPUT ! -d 127.0.0.0/8 -m addrtype --dst-type LOCAL -j DOCKER"
+    accepts, translations = [], []
     for protocol, port, address, target in published(world, host):
-        chain = "DOCKER-INGRESS" if address == MESH else "DOCKER"
-        match = f"-p {protocol} -m {protocol} --dport {port}"
-        yield f"nat [320:19200] -A {chain} {match} -j DNAT --to-destination {address}:{target}"
+        chain, match = "DOCKER-INGRESS" if address == MESH else "DOCKER", f"-p {protocol} -m {protocol} --dport"
+        accepts.append(f"[320:19200] -A {chain} -d {address}/32 {match} {target} -j ACCEPT")
+        translations.append(f"[320:19200] -A {chain} {match} {port} -j DNAT --to-destination {address}:{target}")
+    yield "*filter"
+    for chain in ("INPUT", "FORWARD", "OUTPUT", *own):
+        yield f":{chain} {'DROP' if chain == 'FORWARD' else '-' if chain in own else 'ACCEPT'} [0:0]"
+    for chain in ("DOCKER-USER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1"):
+        yield f"[91822:7420113] -A FORWARD -j {chain}"
+    for name in bridges:
+        yield f"[80211:6420113] -A FORWARD -o {name} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"
+        yield f"[1204:72240] -A FORWARD -o {name} -j DOCKER"
+        yield f"[9120:547200] -A FORWARD -i {name} ! -o {name} -j ACCEPT"
+        yield f"[0:0] -A FORWARD -i {name} -o {name} -j {'DROP' if name == _GATEWAY else 'ACCEPT'}"
+        yield f"[0:0] -A DOCKER-ISOLATION-STAGE-1 -i {name} ! -o {name} -j DOCKER-ISOLATION-STAGE-2"
+        yield f"[0:0] -A DOCKER-ISOLATION-STAGE-2 -o {name} -j DROP"
+    yield from (*accepts, "COMMIT", "*nat")
+    for chain in ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING", *own[:2]):
+        yield f":{chain} {'-' if chain in own else 'ACCEPT'} [0:0]"
+    for chain in ("DOCKER-INGRESS", "DOCKER"):
+        yield f"[5120:307200] -A PREROUTING -m addrtype --dst-type LOCAL -j {chain}"
+    yield "[12:720] -A OUTPUT -m addrtype --dst-type LOCAL -j DOCKER-INGRESS"
+    yield "[12:720] -A OUTPUT ! -d 127.0.0.0/8 -m addrtype --dst-type LOCAL -j DOCKER"
+    yield from (*translations, "COMMIT")

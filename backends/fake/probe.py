@@ -244,7 +244,7 @@ def _node(namespace: _Namespace, request: Obj) -> Obj:
         + [{"to": str(ip_interface(one.address).network), "interface": one.name, "gateway": ""} for one in routed],
         "forwards": True,
         "missing": [],
-        "rules": list(rules(world, host)),
+        "firewall": rules(world, host),
         "sockets": list(listeners(world, host, None)),
         "secrets": {},
         "held": held,
@@ -397,7 +397,7 @@ def _dials(namespace: _Namespace, request: Obj) -> Obj:
 
 def _rules(namespace: _Namespace, request: Obj) -> Obj:
     of_node = namespace.container is None and namespace.network is None
-    return {"rules": list(rules(namespace.world, namespace.host)) if of_node else []}
+    return rules(namespace.world, namespace.host) if of_node else {}
 
 
 _HANDLERS: dict[str, Callable[[_Namespace, Obj], Obj]] = {

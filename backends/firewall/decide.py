@@ -1,33 +1,119 @@
-"""Decides which firewall rule blocks a packet."""
+"""Decides which firewall rule blocks a packet, and how to get the packet past it."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from backends.firewall.packet import Packet
+from backends.firewall.fixes import remedy
+from backends.firewall.owners import DOCKER, FIREWALLD
+from backends.firewall.packet import Packet, Traversal
+from backends.firewall.ruleset import Chain, RuleEffect, FirewallRule
+from backends.firewall.walk import PacketWalk, RuleHit, counter_rises, parse
 from backends.probe import responses
+
+_ACTIONS = {RuleEffect.DROP: "drops", RuleEffect.REJECT: "rejects"}
+_WAY_BACK = {Traversal.INPUT: Traversal.OUTPUT, Traversal.OUTPUT: Traversal.INPUT}
 
 
 class Outcome(StrEnum):
+    """What a firewall does with a packet."""
+
     BLOCKS = "blocks"
+    """Certain from the rules, or a rule may match and its counter rose."""
     MAY_BLOCK = "may-block"
+    """It depends on a match that cannot be evaluated, such as a rate limit, and counters do not rule it out."""
     ACCEPTS = "accepts"
     UNKNOWN = "unknown"
+    """Nothing blocks in what was read, but something was not read."""
 
 
 @dataclass(frozen=True, slots=True)
 class Decision:
     outcome: Outcome
     action: str = ""
+    """``drops`` or ``rejects``; in ``rewrite``, ``rewrites``."""
     owner: str = ""
+    """``firewalld``, ``ufw``, ``Docker``, ``nftables``, ``iptables``, ``iptables-legacy``, ``ebtables``…"""
     rule: str = ""
+    """The table, the chain, and the rule or policy."""
     fix: str = ""
+    """Shell commands, joined by ``;``, for this rule and any later one that blocks the packet or its reply.
+
+    Empty if none is safe.
+    """
     note: str = ""
+    """Advice on the fix. For ``UNKNOWN``, what was not read."""
     packets: int = 0
+    """How far the rule's counter rose."""
     rewritten: tuple[str, int] | None = None
+    """The destination after DNAT or REDIRECT."""
     rewrite: Decision | None = None
+    """The NAT rule that applied. Its fix removes it."""
 
 
 def decide(rules: responses.Rules, packet: Packet, before: responses.Rules | None = None) -> Decision:
-    return Decision(Outcome.UNKNOWN, note="the rules were not evaluated")
+    """Walks ``packet`` through ``rules``. ``before`` holds the same rules, read before the packet was sent."""
+    return decide_all(rules, [packet], before)
+
+
+def decide_all(rules: responses.Rules, packets: Sequence[Packet], before: responses.Rules | None = None) -> Decision:
+    """Returns the decision for the first of ``packets`` that is blocked, with a fix for all of them."""
+    chains = parse(rules)
+    rises = counter_rises(chains, parse(before)) if before is not None else {}
+    walks = [PacketWalk(chains, packet, rises) for packet in packets]
+    blocked = [walk for walk in walks if any(hit.is_certain for hit in walk.drops)]
+    doubtful = [hit for walk in walks for hit in walk.drops]
+    unread = [*rules.unread, *["the rest of a very long chain"] * any(not walk.is_complete for walk in walks)]
+    if blocked:
+        hits = [hit for walk in blocked for hit in (*walk.drops, *_reply_drops(chains, walk.packet)) if hit.is_certain]
+        decision = _decision(Outcome.BLOCKS, hits, rules, rises)
+    elif doubtful:
+        decision = _decision(Outcome.MAY_BLOCK, doubtful[:1], rules, rises)
+    elif unread:
+        decision = Decision(Outcome.UNKNOWN, note=f"not read: {'; '.join(unread)}")
+    else:
+        decision = Decision(Outcome.ACCEPTS)
+    for hit in walks[0].translations[:1] if walks else ():
+        last = walks[0].packet
+        rewritten = None if hit.rule.effect is RuleEffect.SNAT else (last.destination, last.port)
+        return replace(decision, rewritten=rewritten, rewrite=_decision(Outcome.ACCEPTS, [hit], rules, rises))
+    return decision
+
+
+def _reply_drops(chains: Sequence[Chain], packet: Packet) -> Iterable[RuleHit]:
+    """Returns the rules that would block the reply once ``packet`` passes. VXLAN and ESP packets get none."""
+    if packet.is_reply or packet.protocol == "esp" or packet.is_one_way:
+        return ()
+    reply = replace(
+        packet,
+        traversal=_WAY_BACK.get(packet.traversal, packet.traversal),
+        source=packet.destination,
+        destination=packet.source,
+        source_port=packet.port,
+        port=packet.source_port,
+        in_interface=packet.out_interface,
+        out_interface=packet.in_interface,
+        in_port=packet.out_port,
+        out_port=packet.in_port,
+        is_reply=True,
+    )
+    return PacketWalk(chains, reply, {}).drops
+
+
+def _decision(
+    outcome: Outcome, hits: Sequence[RuleHit], rules: responses.Rules, rises: dict[FirewallRule, int]
+) -> Decision:
+    """Describes the first of ``hits``, with the commands for all."""
+    first, remedies = hits[0], [remedy(hit, rules.ufw) for hit in hits]
+    lines: dict[tuple[str, FirewallRule | None], None] = {}
+    # A reload of firewalld would undo earlier commands.
+    for hit, one in sorted(zip(hits, remedies, strict=True), key=lambda pair: pair[1].owner != FIREWALLD):
+        # iptables -D deletes only one of several equal rules.
+        lines |= {(line, hit.rule if " -D " in line else None): None for line in one.commands}
+    owner = remedies[0].owner
+    fix = "; ".join(line for line, _ in lines) if owner != DOCKER and remedies[0].commands else ""
+    note = "; ".join(dict.fromkeys(one.note for one in (remedies if fix else remedies[:1]) if one.note))
+    action, rule = _ACTIONS.get(first.rule.effect, "rewrites"), first.chain.describe(first.rule)
+    return Decision(outcome, action, owner, rule, fix, note, rises.get(first.rule, 0))

@@ -43,3 +43,5 @@ class Packet:
     local_addresses: frozenset[str] = frozenset()
     """The namespace's own addresses."""
     bridge_netfilter: bool = False
+    is_one_way: bool = False
+    """True if the packet gets no reply, like one of VXLAN. A fix then need not admit one."""

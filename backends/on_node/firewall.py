@@ -1,6 +1,176 @@
-"""Reads the firewall rules of a network namespace."""
+"""Reads the firewall rules of the current network namespace: nftables, and both kinds of iptables."""
 
+import errno
+import os
+import re
+import shutil
+import socket
+import struct
+import subprocess
+import time
 from collections.abc import Callable
 from typing import Any
 
-HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {}
+from backends.on_node.namespaces import read
+
+#: Most characters reported of one program's output, and of one set. A one-shot task's log holds 8 MB.
+_MAX_TEXT, _MAX_SET = 600000, 60000
+_MAX_SETS = 16
+_TIMEOUT = 4.0
+_FAMILIES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}
+#: For each family, its iptables program, and the file in ``/proc/net`` that lists its legacy tables.
+_PROGRAMS = {
+    "ip": ("iptables", "ip_tables_names"),
+    "ip6": ("ip6tables", "ip6_tables_names"),
+    "bridge": ("ebtables", ""),
+    "arp": ("arptables", "arp_tables_names"),
+}
+_NETLINK_NETFILTER, _GET_CHAIN = 12, 0xA04
+
+
+def _which(program: str) -> str:
+    return shutil.which(program, path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin") or ""
+
+
+def _run(commands: "dict[str, list[str]]") -> "dict[str, str]":
+    """Runs commands side by side. Returns the output of those that succeeded."""
+    running, outputs, deadline = {}, {}, time.monotonic() + _TIMEOUT
+    for key, command in commands.items():
+        try:
+            running[key] = subprocess.Popen(
+                [_which(command[0]), *command[1:]],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+            )
+        except OSError:
+            continue
+    for key, process in running.items():
+        try:
+            output = process.communicate(timeout=max(0.1, deadline - time.monotonic()))[0]
+        except subprocess.TimeoutExpired:
+            process.kill()
+            process.communicate()
+            continue
+        if not process.returncode:
+            outputs[key] = output.decode("utf-8", "replace")
+    return outputs
+
+
+def _nft_chains() -> "dict[tuple[str, str], set[str]]":
+    """Returns the names of the kernel's nftables chains by family and table. Needs no program. Raises ``OSError``."""
+    chains = {}  # type: dict[tuple[str, str], set[str]]
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER) as sock:
+        sock.settimeout(_TIMEOUT)
+        sock.send(struct.pack("=IHHII4x", 20, _GET_CHAIN, 0x301, 1, 0))
+        while True:
+            data = sock.recv(1 << 20)
+            while data:
+                length, kind = struct.unpack_from("=IH", data)
+                body, data = data[16:length], data[(length + 3) & ~3 :]
+                if kind in (2, 3):  # an error, or the end
+                    number = -struct.unpack_from("=i", body)[0]
+                    if number:
+                        raise OSError(number, os.strerror(number))
+                    return chains
+                names, at = {}, 4
+                while at + 4 <= len(body):
+                    size, attribute = struct.unpack_from("=HH", body, at)
+                    names[attribute] = body[at + 4 : at + size].rstrip(b"\0").decode("utf-8", "replace")
+                    at += max(4, (size + 3) & ~3)
+                chains.setdefault((_FAMILIES.get(body[0], ""), names[1]), set()).add(names[3])
+
+
+def _save_programs(families: "set[str]", unread: "list[str]") -> "dict[str, str]":
+    """Returns the programs that list iptables rules, by the command that changes these rules.
+
+    ``families`` are those that have nftables tables.
+    """
+    programs = {}
+    for family, (name, legacy_tables) in _PROGRAMS.items():
+        is_nft = "nft" in os.path.basename(os.path.realpath(_which(name) or "/"))
+        if family in families and (is_nft or _which(name + "-nft-save")):
+            command = name if is_nft else name + "-nft"
+            programs[command] = command + "-save"
+        if legacy_tables and read("/proc/thread-self/net/" + legacy_tables).strip():
+            command = name + "-legacy" if is_nft or _which(name + "-legacy-save") else name
+            if _which(command + "-save"):
+                programs[command] = command + "-save"
+            else:
+                unread.append("the legacy tables of %s: %s-save is not installed" % (name, command))
+    return programs
+
+
+def _tables(saved: str) -> "dict[str, str]":
+    """Splits the output of ``iptables-save`` into its tables."""
+    return {part[1:].partition("\n")[0]: part for part in re.findall(r"(?m)^\*.*\n(?:[^*\n].*\n|\n)*", saved)}
+
+
+def _native(tables: "set[tuple[str, str]]", unread: "list[str]") -> str:
+    """Returns ``tables`` as ``nft -a list ruleset`` prints them. The elements of a large set are replaced by ``?``."""
+    listed, texts = _run({"": ["nft", "-a", "list", "ruleset"]}).get("", ""), {}
+    for match in re.finditer(r"(?ms)^table (\S+) (\S+) \{.*?^\}\n", listed):
+        text = re.sub(
+            r"elements = \{[^}]*\}",
+            lambda one: one.group() if len(one.group()) < _MAX_SET else "elements = { ? }",
+            match.group(),
+        )
+        texts[match.group(1), match.group(2)] = re.sub(r"\n\s+", "\n", text)
+    kept = ""
+    for table in sorted(tables):
+        if table in texts and len(kept) + len(texts[table]) <= _MAX_TEXT:
+            kept += texts[table]
+        else:
+            why = "it is too large" if table in texts else "nft failed" if _which("nft") else "nft is not installed"
+            unread.append("the nftables table %s %s: %s" % (table[0], table[1], why))
+    return kept
+
+
+def _ipsets(saved: str) -> "dict[str, str]":
+    """Returns the output of ``ipset save`` for the sets that rules use, except for large ones."""
+    names = sorted(set(re.findall(r"--match-set (\w\S*)", saved)))[:_MAX_SETS]
+    outputs = _run({name: ["ipset", "save", name] for name in names})
+    return {name: text for name, text in outputs.items() if len(text) < _MAX_SET}
+
+
+def rules() -> "dict[str, Any]":
+    """Returns the rules as a ``responses.Rules`` dict."""
+    unread = []  # type: list[str]
+    try:
+        chains = _nft_chains()
+    except OSError as error:
+        chains = {}
+        if error.errno not in (errno.EPROTONOSUPPORT, errno.EINVAL, errno.EOPNOTSUPP):  # a kernel without nftables
+            unread.append("nftables: %s" % (error.strerror or error))
+    programs = _save_programs({family for family, _ in chains}, unread)
+    outputs = _run({command: [program, "-c"] for command, program in programs.items()})
+    iptables, native = {}, set(chains)
+    for command, program in programs.items():
+        family = next(family for family, (name, _) in _PROGRAMS.items() if command.startswith(name))
+        tables = _tables(outputs.get(command, ""))
+        is_nft = "nft" in os.path.basename(os.path.realpath(_which(program)))
+        for name, text in list(tables.items()) if is_nft else ():
+            # A table that nft has written to may have chains that iptables does not show.
+            if chains.get((family, name), set()) <= set(re.findall(r"(?m)^:(\S+)", text)):
+                native.discard((family, name))
+            else:
+                del tables[name]
+        text = re.sub(r"(?m)^#.*\n", "", "".join(tables.values()))
+        if len(text) > _MAX_TEXT:
+            unread.append("the rules of %s: there are too many" % command)
+        elif command not in outputs and not is_nft:
+            unread.append("the rules of %s: %s failed" % (command, program))
+        elif text:
+            iptables[command] = text
+    saved = "".join(iptables.values())
+    ufw_files = ("user.rules", "user6.rules") if ":ufw-user-input" in saved else ()
+    return {
+        "iptables": iptables,
+        "nftables": _native(native, unread) if native else "",
+        "ipsets": _ipsets(saved),
+        "ufw": "".join(read("/proc/1/root/etc/ufw/" + name, _MAX_TEXT // 2) for name in ufw_files),
+        "unread": unread,
+    }
+
+
+HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {"rules": lambda request: rules()}

@@ -37,7 +37,6 @@ HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
     "node": lambda request: reading.node(),
     "overlay": lambda request: reading.overlay(),
     "balancer": lambda request: reading.balancer(),
-    "rules": lambda request: {"rules": reading.rules()},
     "dials": lambda request: sniffing.connect_attempts(request["limit"]),
     "route_get": lambda request: {"routes": [netlink.route_to(address) for address in request["to"]]},
     "connect": ports.connect,

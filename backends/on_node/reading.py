@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from typing import Any
 
-from backends.on_node import netlink
+from backends.on_node import firewall, netlink
 from backends.on_node.namespaces import NETNS_DIR, PROCESSES, all_pids, enter, read
 from backends.on_node.procfs import socket_rows, status
 from backends.on_node.sending import ResolverConfig
@@ -25,11 +25,9 @@ _STATES = {
     11: "closing",
 }
 _PROXY = re.compile(r"(https?|all|no|ftp)_proxy", re.IGNORECASE)
-#: Firewall rules that drop or rewrite packets, or jump to Docker's chains.
-_RELEVANT_RULE = re.compile(r"-j (DROP|REJECT|DOCKER\S*|DNAT|MARK|SNAT|REDIRECT)\b")
 #: Kernel modules that the swarm's networks need.
 _MODULES = ("vxlan", "ip_vs", "br_netfilter", "esp4")
-#: Maximum number of sockets and rules reported.
+#: Maximum number of sockets reported.
 _MAX_ITEMS = 3000
 #: Maximum bytes read from a process's environment; equal to the kernel's default limit.
 _MAX_ENVIRONMENT = 2 << 20
@@ -174,7 +172,7 @@ def balancer() -> "dict[str, Any]":
     balancer's network namespace.
     """
     marks, backends = {}, {}  # type: dict[str, str], dict[str, list[str]]
-    for rule in rules("mangle"):
+    for rule in "".join(firewall.rules()["iptables"].values()).splitlines():
         mark = re.search(r"--set-x?mark (0x[0-9a-f]+)", rule)
         if mark:
             to = re.search(r"-d (\S+?)(/32)?\s", rule)
@@ -206,34 +204,6 @@ def _ipvs_connections() -> "list[list[str]]":
     return [[parse_address(row[1], "big"), parse_address(row[3], "big")] for row in rows[:_MAX_ITEMS]]
 
 
-def rules(table: str = "") -> "list[str]":
-    """Returns the iptables chain policies and the rules that matter for diagnosing Docker networks.
-
-    These are the rules that drop or rewrite packets, or jump to a Docker chain. Each item is the table's name followed
-    by a line of ``iptables-save -c``. Both iptables-nft and iptables-legacy are read, because the kernel applies the
-    rules of both.
-    """
-    lines = []  # type: list[str]
-    for program in ("iptables-nft-save", "iptables-legacy-save", "iptables-save"):
-        path = shutil.which(program, path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
-        if not path or (program == "iptables-save" and lines):
-            continue
-        command = [path, "-c"] + (["-t", table] if table else [])
-        try:
-            text = subprocess.run(
-                command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=5
-            ).stdout.decode("utf-8", "replace")
-        except (OSError, subprocess.SubprocessError):
-            continue
-        current_table = ""
-        for line in text.splitlines():
-            if line[:1] == "*":
-                current_table = line[1:]
-            elif (line[:1] == "[" and _RELEVANT_RULE.search(line)) or line[:1] == ":":
-                lines.append("%s %s" % (current_table, line))
-    return lines[:_MAX_ITEMS]
-
-
 def node() -> "dict[str, Any]":
     """Returns the node's network state as a ``responses.NodeNetState`` dict. Must be called in the host namespace."""
     release = os.uname().release
@@ -256,7 +226,7 @@ def node() -> "dict[str, Any]":
         "routes": routes(),
         "forwards": read("/proc/sys/net/ipv4/ip_forward").strip() == "1",
         "missing": missing,
-        "rules": rules(),
+        "firewall": firewall.rules(),
         "sockets": [one for one in sockets(all_pids()) if one["state"] == "listening"],
         "secrets": _counters_of_ipsec(),
         "held": namespace_addresses(),

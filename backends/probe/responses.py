@@ -94,12 +94,24 @@ class InitProcess(Value, frozen=True, kw_only=True):
 
 
 class Rules(Value, frozen=True, kw_only=True):
-    """The iptables rules and chain policies of one network namespace.
+    """The firewall rules of one network namespace. ``backends.firewall`` evaluates them."""
 
-    Each item is a table name followed by a line of ``iptables-save -c``, such as ``filter [3:180] -A INPUT -j DROP``.
-    """
+    iptables: dict[str, str] = field(default_factory=dict)
+    """The output of ``iptables-save -c`` and the like, by the command that changes those rules: ``ip6tables-legacy``."""
+    nftables: str = ""
+    """The tables that iptables does not show, as ``nft -a list ruleset`` prints them."""
+    ipsets: dict[str, str] = field(default_factory=dict)
+    """The output of ``ipset save`` for each set that a rule uses, unless the set is large."""
+    ufw: str = ""
+    """The files in which ufw keeps the user's rules."""
+    unread: tuple[str, ...] = ()
+    """What could not be read, and why."""
 
-    rules: tuple[str, ...] = ()
+    @property
+    def rules(self) -> tuple[str, ...]:
+        """The IPv4 lines of ``iptables``, each behind the name of its table."""
+        parts = [part for name, text in self.iptables.items() if name[:3] == "ipt" for part in f"\n{text}".split("\n*")]
+        return tuple(f"{table} {line}" for table, *lines in (part.split("\n") for part in parts) for line in lines)
 
 
 class NodeNetState(Value, frozen=True, kw_only=True):
@@ -110,8 +122,6 @@ class NodeNetState(Value, frozen=True, kw_only=True):
     forwards: bool = True
     missing: tuple[str, ...] = ()
     """Kernel modules that are neither loaded nor available."""
-    rules: tuple[str, ...] = ()
-    """``TABLE [PACKETS:BYTES] -A CHAIN …`` for each relevant rule, and ``TABLE :CHAIN POLICY …``."""
     firewall: Rules = field(default_factory=Rules)
     sockets: tuple[Socket, ...] = ()
     """Listening sockets."""
@@ -122,6 +132,10 @@ class NodeNetState(Value, frozen=True, kw_only=True):
 
     A container's namespace is named after the start of its sandbox ID.
     """
+
+    @property
+    def rules(self) -> tuple[str, ...]:
+        return self.firewall.rules
 
 
 class Overlay(Value, frozen=True, kw_only=True):

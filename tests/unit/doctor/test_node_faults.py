@@ -17,10 +17,10 @@ from backends.probe import responses
 
 DATA, GOSSIP = "4789 udp", ("7946 udp", "7946 tcp")
 NODES = ("one", "two", "three")
-DROP = "raw [9:900] -A PREROUTING -s 10.0.0.1/32 -p udp -m udp --dport 4789 -j DROP"
+DROP = "*raw\n:PREROUTING ACCEPT\n[9:900] -A PREROUTING -s 10.0.0.1/32 -p udp -m udp --dport 4789 -j DROP\n"
 
 
-def view(mtus: dict[str, int] | None = None, rules: tuple[str, ...] = ()) -> NetworkState:
+def view(mtus: dict[str, int] | None = None, rules: str = "") -> NetworkState:
     """Three nodes, 10.0.0.1 and on; ``rules`` are those of the second."""
     nodes = {id: Node(id=id, hostname=id, state="ready", address=f"10.0.0.{at}") for at, id in enumerate(NODES, 1)}
     seen = {
@@ -28,7 +28,7 @@ def view(mtus: dict[str, int] | None = None, rules: tuple[str, ...] = ()) -> Net
             interfaces=(
                 responses.NetInterface(name="eth0", mtu=(mtus or {}).get(id, 1500), addresses=(f"{node.address}/24",)),
             ),
-            rules=rules if id == "two" else (),
+            firewall=responses.Rules(iptables={"iptables": rules} if id == "two" else {}),
         )
         for id, node in nodes.items()
     }
@@ -64,7 +64,7 @@ def test_no_faults_when_all_ports_are_open() -> None:
 
 
 def test_one_way_block_names_the_firewall_rule() -> None:
-    (fault,) = faults(view(rules=(DROP,)), measured({("one", "two", DATA): "filtered"}))
+    (fault,) = faults(view(rules=DROP), measured({("one", "two", DATA): "filtered"}))
     assert cause_and_location(fault) == (FaultCause.VXLAN_BLOCKED, FaultLocation("", "one", "two"))
     assert fault.fix == "iptables -t raw -D PREROUTING -s 10.0.0.1/32 -p udp -m udp --dport 4789 -j DROP"
     assert fault.fix_on == "two"
@@ -128,7 +128,10 @@ def test_dead_overlay_with_open_ports_is_one_finding() -> None:
 
 @pytest.mark.parametrize(("source", "expected"), [("10.0.0.10", 1), ("10.0.0.1", 0)])
 def test_a_rule_for_a_longer_address_is_not_deleted(source, expected):
-    assert len(unblock_commands([DROP.replace("10.0.0.1/", "10.0.0.10/")], DATA, source)) == expected
+    assert (
+        len(unblock_commands(view(rules=DROP.replace("10.0.0.1/", "10.0.0.10/")).nodes["two"].rules, DATA, source))
+        == expected
+    )
 
 
 @pytest.mark.parametrize("value", ["", "true", "false"])

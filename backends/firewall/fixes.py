@@ -1,0 +1,196 @@
+"""Builds the commands that get a packet past a rule, for the tool that owns the rule."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from backends.firewall import commands, iptables
+from backends.firewall.commands import Opening
+from backends.firewall.owners import (
+    DOCKER,
+    DOCKER_BRIDGE,
+    FIREWALLD,
+    FIREWALLD_CHAIN,
+    UFW,
+    is_narrow,
+    owner_of,
+    plain_owner,
+)
+from backends.firewall.packet import Traversal
+from backends.firewall.ruleset import OPAQUE, Chain, RuleEffect, FirewallRule
+from backends.firewall.walk import RuleHit, nat_target
+from backends.quoting import command_line, join
+
+#: nft parses its arguments again, so a name must not hold its syntax.
+_NFT_NAME = re.compile(r"[A-Za-z_][\w./-]*", re.ASCII)
+#: The policy that is created for forwarded traffic, which the rules of a zone do not cover.
+_POLICY = "allow-forward"
+
+
+class RuleFix(NamedTuple):
+    owner: str
+    commands: tuple[str, ...] = ()
+    note: str = ""
+
+
+def remedy(hit: RuleHit, ufw_rules: str) -> RuleFix:
+    """Returns the fix for a rule that drops or translates a packet. ``ufw_rules`` is ``Rules.ufw``."""
+    owner = owner_of(hit.chain, hit.rule)
+    if owner == DOCKER:
+        return RuleFix(owner, note="Docker manages this rule: change the network or the published ports instead")
+    if owner == FIREWALLD:
+        return _firewalld(hit)
+    return _ufw(hit, ufw_rules) if owner == UFW else _plain(hit)
+
+
+def _opening(hit: RuleHit) -> Opening:
+    """Returns the least traffic to admit. The namespace's own address is left open."""
+    packet = hit.packet
+    if packet.is_reply and hit.is_tracked:
+        return Opening("established")
+    source = "" if packet.traversal is Traversal.OUTPUT else packet.source
+    destination = "" if packet.traversal is Traversal.INPUT else packet.destination
+    ports = (0, packet.source_port) if packet.is_reply else (packet.port, 0)
+    return Opening(packet.protocol, source, destination, *(ports if packet.protocol in ("tcp", "udp") else (0, 0)))
+
+
+def _edit(chain: Chain, verb: str, *words: str) -> str:
+    """Returns the command that applies ``verb``, ``insert`` or ``delete``, to a chain; empty if it is not safe."""
+    if chain.program == "nft":
+        is_safe = _NFT_NAME.fullmatch(chain.table) and _NFT_NAME.fullmatch(chain.name)
+        return command_line("nft", verb, "rule", chain.family, chain.table, chain.name, *words) if is_safe else ""
+    # A comment with a line break can pose as a rule, and --modprobe would run a program.
+    options = [word.partition("=")[0] for word in words]
+    if any(word.startswith("-M") or (len(word) > 2 and "--modprobe".startswith(word)) for word in options):
+        return ""
+    table = () if chain.table == "filter" else ("-t", chain.table)
+    return join((chain.program, *table, f"-{verb[0].upper()}", chain.name, *words))
+
+
+def delete_command(chain: Chain, rule: FirewallRule) -> str:
+    """Returns the command that deletes a rule from the kernel; empty if there is none."""
+    if chain.program != "nft":
+        return _edit(chain, "delete", *iptables.words(rule.text))
+    return _edit(chain, "delete", "handle", rule.handle) if rule.handle and not rule.from_map else ""
+
+
+def insert_command(chain: Chain, opening: Opening) -> str:
+    """Returns the command that admits traffic at the top of a chain. An accept in another table would not help."""
+    if chain.program == "nft":
+        return _edit(chain, "insert", *commands.nft_rule(opening))
+    if chain.family != "bridge":
+        return _edit(chain, "insert", *commands.iptables_rule(opening))
+    if opening.protocol == "arp":
+        return _edit(chain, "insert", "-p", "ARP", "-j", "ACCEPT")
+    prefix = "--ip6" if opening.is_ipv6 else "--ip"
+    names = {"-p": "proto", "-s": "src", "-d": "dst", "--sport": "sport", "--dport": "dport"}
+    words = (f"{prefix}-{names[word]}" if word in names else word for word in commands.iptables_rule(opening))
+    return _edit(chain, "insert", "-p", "IPv6" if opening.is_ipv6 else "IPv4", *words)
+
+
+def persistence_note(program: str) -> str:
+    if program == "nft":
+        return (
+            "to keep this after a reboot, make the same change in /etc/nftables.conf or the file that loads the table"
+        )
+    return "to keep this after a reboot, make the same change where the rules are saved, such as /etc/iptables/"
+
+
+def _plain(hit: RuleHit) -> RuleFix:
+    chain, rule = hit.chain, hit.rule
+    deletes = rule.effect not in (RuleEffect.DROP, RuleEffect.REJECT) or is_narrow(chain, rule)
+    command = delete_command(chain, rule) if deletes else insert_command(chain, _opening(hit))
+    return (
+        RuleFix(plain_owner(chain), (command,), persistence_note(chain.program))
+        if command
+        else RuleFix(plain_owner(chain))
+    )
+
+
+def _ufw(hit: RuleHit, ufw_rules: str) -> RuleFix:
+    chain, opening = hit.chain, _opening(hit)
+    is_users = "-user-" in chain.name
+    if is_users and is_narrow(chain, hit.rule):
+        command = _ufw_delete(chain, hit.rule, ufw_rules)
+        if command or ufw_rules:  # else it is unknown whether ufw wrote the rule
+            return RuleFix(UFW, (command,)) if command else _plain(hit)
+    is_late = not hit.rule.text or re.search("-(user|reject|skip-to-policy)-", chain.name)
+    if is_late and opening.protocol in ("tcp", "udp", "esp") and not (is_narrow(chain, hit.rule) and not is_users):
+        return RuleFix(UFW, (commands.ufw_allow(opening, hit.visited[0].hook, first=is_users),))
+    file = f"/etc/ufw/{'after' if '-after-' in chain.name else 'before'}{'6' * (chain.family == 'ip6')}.rules"
+    return RuleFix(
+        UFW, _plain(hit).commands, f"ufw has no command for this: to keep it, make the same change in {file}"
+    )
+
+
+def _ufw_delete(chain: Chain, rule: FirewallRule, ufw_rules: str) -> str:
+    """Returns the command that deletes the ufw rule from which ``rule`` was made; empty if there is none."""
+    for header, body in re.findall(r"(?m)^### tuple ### (.*)\n((?:-A .*\n)+)", ufw_rules):
+        made = (
+            iptables.parse_rule(text, chain.family, {})
+            for text in re.findall(rf"-A {re.escape(chain.name)} (.*)", body)
+        )
+        fields = header.partition(" comment=")[0].split()
+        if len(fields) not in (7, 9) or not any(
+            (one.effect, set(one.matches)) == (rule.effect, set(rule.matches)) for one in made
+        ):
+            continue
+        action, protocol, port, destination, source_port, source = fields[:6]
+        app, source_app = fields[6:8] if len(fields) == 9 else ("-", "-")
+        is_route = action.startswith("route:")
+        words = ["route"] * is_route + ["delete", *action.removeprefix("route:").split("_")[:1]]
+        for direction, _, name in (part.partition("_") for part in fields[-1].split("!")):
+            words += [direction, "on", name] if name else [direction] * (direction == "out" and not is_route)
+        words += action.split("_")[1:]  # log or log-all
+        for side, address, number, name in (("from", source, source_port, source_app), ("to", destination, port, app)):
+            words += [side, "any" if address in ("0.0.0.0/0", "::/0") else address]
+            words += ["app", name.replace("%20", " ")] if name != "-" else ["port", number] * (number != "any")
+        return command_line("ufw", *words, *["proto", protocol] * (protocol != "any" and app == source_app == "-"))
+    return ""
+
+
+def zone_option(chains: tuple[Chain, ...]) -> str:
+    """Returns the ``--zone`` option for the last zone that a packet has entered; empty if there is none."""
+    for chain in reversed(chains):
+        match = FIREWALLD_CHAIN.fullmatch(chain.name)
+        if match and not match[1] and f"{chain.name}_allow" in chain.siblings:
+            return f"--zone={match[2]}"
+    return ""
+
+
+def _firewalld(hit: RuleHit) -> RuleFix:
+    chain, rule, opening, hook = hit.chain, hit.rule, _opening(hit), hit.visited[0].hook
+    if chain.table == "firewalld_policy_drop":
+        return RuleFix(FIREWALLD, ("firewall-cmd --panic-off",), "firewalld is in panic mode, or is reloading")
+    match = FIREWALLD_CHAIN.fullmatch(chain.name)
+    is_policy, is_explicit = bool(match and match[1]), bool(match and match[3])
+    where = f"--policy={match[2]}" if match and is_policy else zone_option(hit.visited)
+    listing = f"see {command_line('firewall-cmd', *filter(None, [where]), '--list-all')}"
+    if rule.effect in (RuleEffect.DNAT, RuleEffect.REDIRECT) and where and not rule.tests("saddr", "daddr"):
+        (address, port), ports = nat_target(rule), "".join(rule.values("dport"))
+        forward = f"port={ports}:proto={opening.protocol}:toport={port or ''}:toaddr={address}"
+        return RuleFix(FIREWALLD, tuple(commands.firewall_cmd(where, f"--remove-forward-port={forward}")))
+    if hook == "prerouting" and rule.tests(OPAQUE):
+        return RuleFix(FIREWALLD, note="this is the reverse path filter, IPv6_rpfilter in firewalld.conf")
+    if not where or opening.protocol == "established" or rule.effect not in (RuleEffect.DROP, RuleEffect.REJECT):
+        return RuleFix(FIREWALLD, note=listing)
+    if hook != "forward" or is_policy:
+        note = f"this overrides a rule that denies: {listing}" if is_explicit else ""
+        return RuleFix(
+            FIREWALLD, tuple(commands.firewall_cmd(where, commands.rich_rule(opening, first=is_explicit))), note
+        )
+    bridge = hit.packet.in_interface
+    if DOCKER_BRIDGE.fullmatch(bridge) and any(name.endswith("FWD_docker") for name in chain.siblings):
+        return RuleFix(FIREWALLD, tuple(commands.firewall_cmd("--zone=docker", f"--change-interface={bridge}")))
+    policy, exists = f"--policy={_POLICY}", any(name.endswith(f"policy_{_POLICY}") for name in chain.siblings)
+    if exists:
+        return RuleFix(FIREWALLD, tuple(commands.firewall_cmd(policy, commands.rich_rule(opening))))
+    steps = ([f"--new-policy={_POLICY}"], [policy, "--add-ingress-zone=ANY"], [policy, "--add-egress-zone=ANY"])
+    lines = [
+        command_line("firewall-cmd --permanent", *step) for step in (*steps, [policy, commands.rich_rule(opening)])
+    ]
+    note = (
+        "a new policy needs a reload, which discards runtime rules; restart Docker if its rules are missing afterwards"
+    )
+    return RuleFix(FIREWALLD, (*lines, "firewall-cmd --reload"), note)

@@ -1,0 +1,140 @@
+"""Evaluates the matches of a rule for a packet. A result of ``None`` means that it cannot be told."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
+from typing import TypeAlias
+
+from backends.firewall.packet import Packet, Traversal
+from backends.firewall.ruleset import OPAQUE, FirewallRule, RuleMatch
+
+#: A property of a packet: an address, the numbers it may be, an interface, all its names, or the names known to apply
+#: or not. ``None`` if it is unknown.
+PacketFact: TypeAlias = IPv4Address | IPv6Address | range | str | frozenset[str] | Mapping[str, bool | None] | None
+#: Linux's default for the ports that clients get.
+_EPHEMERAL = range(32768, 61000)
+_PROTOCOLS = {"tcp": "tcp 6", "udp": "udp 17", "esp": "esp 50", "icmp": "icmp 1", "icmp6": "icmpv6 ipv6-icmp 58"}
+_ETHERTYPES = {"ip": "ip ipv4 0x0800 0x800", "ip6": "ip6 ipv6 0x86dd", "arp": "arp 0x0806 0x806"}
+_STATES = ("new", "established", "related", "invalid", "untracked")
+_ADDRESS_TYPES = ("unspec", "broadcast", "anycast", "multicast", "blackhole", "unreachable", "prohibit")
+
+
+def family_of(packet: Packet) -> str:
+    """Returns ``ip``, ``ip6`` or ``arp``."""
+    return "arp" if packet.protocol == "arp" else "ip6" if ":" in packet.destination + packet.source else "ip"
+
+
+def exactly(number: int) -> range:
+    return range(number, number + 1)
+
+
+def _address(text: str) -> IPv4Address | IPv6Address | None:
+    try:
+        return ip_address(text)
+    except ValueError:
+        return None
+
+
+def _address_type(packet: Packet, address: str, *, is_own: bool) -> PacketFact:
+    """``is_own`` says whether the way of the packet implies that the address is local."""
+    is_local = address in packet.local_addresses or address.startswith("127.") or address == "::1"
+    is_local = is_local or (is_own and not packet.local_addresses)
+    return {**dict.fromkeys(_ADDRESS_TYPES, False), "local": is_local, "unicast": not is_local}
+
+
+def interface(packet: Packet, name: str) -> PacketFact:
+    """An unknown interface is not the loopback, unless the packet stays in its namespace."""
+    stays = packet.source == packet.destination or {packet.source, packet.destination} <= packet.local_addresses
+    return name or {"lo": None if stays else False}
+
+
+def facts(packet: Packet, original: Packet, *, is_tracked: bool = True) -> dict[str, PacketFact]:
+    """Returns what matches can test, except for the mark and the interfaces. ``original`` is the packet before DNAT."""
+    family, is_reply = family_of(packet), packet.is_reply
+    name = "icmp6" if (packet.protocol, family) == ("icmp", "ip6") else packet.protocol
+    protocol = frozenset({"all", "0", *_PROTOCOLS.get(name, name).split()})
+    echo = {"icmp": ("8", "0"), "icmp6": ("128", "129")}.get(name, ("", ""))[is_reply]
+    state = ("established" if is_reply else "new") if is_tracked else "untracked"
+    was_translated = (packet.destination, packet.port) != (original.destination, original.port)
+    found: dict[str, PacketFact] = {
+        "ethertype": frozenset(_ETHERTYPES[family].split()),
+        "protocol": protocol,
+        "original_protocol": protocol,
+        "saddr": _address(packet.source),
+        "daddr": _address(packet.destination),
+        "saddr_type": _address_type(packet, packet.source, is_own=packet.traversal is Traversal.OUTPUT),
+        "daddr_type": _address_type(packet, packet.destination, is_own=packet.traversal is Traversal.INPUT),
+        "sport": exactly(packet.source_port) if packet.source_port else None if is_reply else _EPHEMERAL,
+        "dport": exactly(packet.port) if packet.port else _EPHEMERAL if is_reply else None,
+        "length": exactly(packet.size),
+        "flags": exactly(18 if is_reply else 2),
+        "icmp_type": frozenset({"any", "255", echo, f"{echo}/0", "echo-reply" if is_reply else "echo-request"}),
+        "arp_operation": frozenset({"reply" if is_reply else "request"}),
+        "pkttype": None if family == "arp" else frozenset({"host", "unicast"}),
+        "direction": frozenset({"reply" if is_reply else "original"}),
+        "state": {one: one == state for one in _STATES} | ({} if is_reply else {"dnat": was_translated, "snat": False}),
+    }
+    if not is_reply:
+        found |= {"original_saddr": found["saddr"], "original_sport": found["sport"]}
+        found |= {"original_daddr": _address(original.destination), "original_dport": exactly(original.port)}
+    return found
+
+
+def _every(results: Iterable[bool | None]) -> bool | None:
+    outcome: bool | None = True
+    for result in results:
+        if result is False:
+            return False
+        outcome = outcome and result
+    return outcome
+
+
+def _not(result: bool | None) -> bool | None:
+    return None if result is None else not result
+
+
+def _some(results: Iterable[bool | None]) -> bool | None:
+    return _not(_every(map(_not, results)))
+
+
+def applies(rule: FirewallRule, known: Mapping[str, PacketFact]) -> bool | None:
+    return _every(_holds(match, known) for match in rule.matches)
+
+
+def _holds(match: RuleMatch, known: Mapping[str, PacketFact]) -> bool | None:
+    if OPAQUE in match.keys:
+        return None
+    if match.keys == ("port",):
+        result = _some(_holds(RuleMatch((key,), match.elements), known) for key in ("sport", "dport"))
+    else:
+        result = _some(
+            _every(_equals(known.get(key), value, match.mask) for key, value in zip(match.keys, element, strict=True))
+            if len(element) == len(match.keys)
+            else None
+            for element in match.elements
+        )
+    return _not(result) if match.negated else result
+
+
+def _equals(fact: PacketFact, value: str, mask: str) -> bool | None:
+    if fact is None or value == OPAQUE:
+        return None
+    if isinstance(fact, str):
+        return fact.startswith(value[:-1]) if value.endswith("*") else fact == value
+    if isinstance(fact, frozenset):
+        return value in fact
+    if isinstance(fact, Mapping):
+        return None if mask else fact.get(value)
+    first, _, last = value.partition("-")
+    try:
+        if isinstance(fact, range):
+            low, high, least, most = int(first, 0), int(last or first, 0), fact[0], fact[-1]
+            if mask:
+                return low <= least & int(mask, 0) <= high if least == most else None
+            return True if low <= least and most <= high else False if most < low or high < least else None
+        number = int(fact) & int(ip_address(mask)) if mask else int(fact)
+        start, end = ip_network(first, strict=False), ip_network(last or first, strict=False)
+        return start.version == fact.version and int(start[0]) <= number <= int(end[-1])
+    except ValueError:
+        return None

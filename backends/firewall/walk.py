@@ -1,0 +1,255 @@
+"""Walks a packet through the chains of a namespace, in the kernel's order."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from backends.firewall import iptables, nftables
+from backends.firewall.matching import PacketFact, applies, exactly, facts, family_of, interface
+from backends.firewall.owners import is_narrow
+from backends.firewall.packet import Packet, Traversal
+from backends.firewall.ruleset import OPAQUE, Chain, RuleEffect, FirewallRule
+from backends.probe import responses
+
+#: Priority at which conntrack sees a packet.
+CONNTRACK = -200
+#: The kernel's limit on nested jumps, and ours on the rules that one packet visits.
+_MAX_DEPTH, _MAX_STEPS = 16, 200_000
+_IP_HOOKS = {
+    Traversal.INPUT: ("prerouting", "input"),
+    Traversal.FORWARD: ("prerouting", "forward", "postrouting"),
+    Traversal.OUTPUT: ("output", "postrouting"),
+}
+_NAT = (RuleEffect.DNAT, RuleEffect.REDIRECT, RuleEffect.SNAT)
+
+
+def parse(rules: responses.Rules) -> list[Chain]:
+    chains = [chain for name, text in rules.iptables.items() for chain in iptables.parse(name, text, rules.ipsets)]
+    return [*chains, *nftables.parse(rules.nftables)]
+
+
+def counter_rises(chains: Sequence[Chain], before: Sequence[Chain]) -> dict[FirewallRule, int]:
+    """Returns how far each rule's counter rose. Rules without a counter, or that are new or were reset, are omitted."""
+
+    def counters(chains: Sequence[Chain]) -> Iterator[tuple[tuple[str | int, ...], FirewallRule, int]]:
+        for chain in chains:
+            seen = Counter[str]()
+            for rule in (*chain.rules, chain.policy):
+                seen[rule.text] += 1
+                if rule.packets is not None:
+                    key = (chain.program, chain.family, chain.table, chain.name, rule.text, seen[rule.text])
+                    yield key, rule, rule.packets
+
+    old = {key: packets for key, _, packets in counters(before)}
+    return {rule: packets - old[key] for key, rule, packets in counters(chains) if packets >= old.get(key, packets + 1)}
+
+
+@dataclass(frozen=True, slots=True)
+class RuleHit:
+    """A rule, or a policy, that drops or translates a packet."""
+
+    chain: Chain
+    rule: FirewallRule
+    is_certain: bool
+    """True if the packet surely gets to the rule and matches it, or if it may and the rule's counter rose."""
+    packet: Packet
+    """The packet as the rule sees it."""
+    visited: tuple[Chain, ...]
+    """The chains that the packet has entered in this hook, starting with the base chain."""
+    is_tracked: bool
+
+
+class _Stage(NamedTuple):
+    """A hook. An interface is ``None`` if the hook has none, and empty if it is unknown."""
+
+    family: str
+    hook: str
+    iif: str | None = None
+    oif: str | None = None
+
+
+def _stages(packet: Packet) -> Iterator[_Stage]:
+    family, way = family_of(packet), packet.traversal
+
+    def stage(family: str, hook: str, iif: str, oif: str) -> _Stage:
+        has_in, has_out = hook in ("prerouting", "input", "forward"), hook in ("forward", "output", "postrouting")
+        return _Stage(family, hook, iif if has_in else None, oif if has_out else None)
+
+    if way is Traversal.BRIDGE:
+        bridge = packet.in_interface or packet.out_interface
+        yield _Stage("netdev", "ingress", packet.in_port)
+        for hook in _IP_HOOKS[Traversal.FORWARD]:
+            yield stage("bridge", hook, packet.in_port, packet.out_port)
+            if packet.bridge_netfilter:
+                yield stage(family, hook, bridge, bridge)
+        yield _Stage("netdev", "egress", None, packet.out_port)
+        return
+    if way is not Traversal.OUTPUT:
+        if packet.in_port:
+            yield _Stage("netdev", "ingress", packet.in_port)
+            yield from (_Stage("bridge", hook, packet.in_port) for hook in _IP_HOOKS[Traversal.INPUT])
+        yield _Stage("netdev", "ingress", packet.in_interface)
+    yield from (stage(family, hook, packet.in_interface, packet.out_interface) for hook in _IP_HOOKS[way])
+    if way is not Traversal.INPUT:
+        yield _Stage("netdev", "egress", None, packet.out_interface)
+        if packet.out_port:
+            yield from (_Stage("bridge", hook, None, packet.out_port) for hook in _IP_HOOKS[Traversal.OUTPUT])
+            yield _Stage("netdev", "egress", None, packet.out_port)
+
+
+def _hooks_into(chain: Chain, stage: _Stage) -> bool:
+    families = ("ip", "ip6", "netdev") if chain.family == "inet" else (chain.family,)
+    device = stage.iif or stage.oif
+    return (
+        chain.hook == stage.hook
+        and stage.family in families
+        and (not chain.devices or device in ("", None, *chain.devices))
+    )
+
+
+def _order(chain: Chain) -> tuple[int, int]:
+    """All NAT chains run at the priority of the kernel's NAT. Their own only orders them."""
+    nat = -100 if chain.hook in ("prerouting", "output") else 100
+    if chain.is_nat:
+        return nat, chain.priority if chain.program == "nft" else nat
+    return chain.priority, 0
+
+
+class PacketWalk:
+    """Finds every rule that stands in a packet's way: the walk goes on as if each had been fixed.
+
+    ``rises`` is the result of ``counter_rises``. A rule that only may match did not if its counter stood still.
+    """
+
+    def __init__(self, chains: Sequence[Chain], packet: Packet, rises: dict[FirewallRule, int]) -> None:
+        self.drops: list[RuleHit] = []
+        self.translations: list[RuleHit] = []
+        self.packet = self._original = packet
+        """The packet after DNAT."""
+        self._rises, self._steps = rises, 0
+        self._is_tracked, self._has_conntrack = True, False
+        self._mark: int | None = 0
+        self._facts: dict[str, PacketFact] = {}
+        self._visited: list[Chain] = []
+        self._candidates: list[RuleHit] = []
+        for stage in _stages(packet):
+            is_translated = packet.is_reply
+            for chain in sorted((one for one in chains if _hooks_into(one, stage)), key=_order):
+                if not (chain.is_nat and (is_translated or not self._is_tracked)):
+                    self._base_chain(chain, stage)
+                    is_translated |= self._translate()
+
+    @property
+    def is_complete(self) -> bool:
+        return self._steps <= _MAX_STEPS
+
+    def _base_chain(self, chain: Chain, stage: _Stage) -> None:
+        packet = self.packet
+        is_first = stage.hook in ("prerouting", "output") and _order(chain)[0] <= CONNTRACK
+        self._has_conntrack = stage.family in ("ip", "ip6") and not is_first
+        self._facts = facts(packet, self._original, is_tracked=self._is_tracked)
+        if not self._has_conntrack:
+            self._facts["state"] = None
+        for key, name in (("iif", stage.iif), ("oif", stage.oif)):
+            self._facts[key] = "" if name is None else interface(packet, name)
+        is_bridged = packet.traversal is Traversal.BRIDGE
+        self._facts |= {
+            "mark": None if self._mark is None else exactly(self._mark),
+            "in_port": packet.in_port or (None if is_bridged else ""),
+            "out_port": (packet.out_port or None) if is_bridged else "",
+            "in_bridge": packet.in_interface or None,
+            "out_bridge": packet.out_interface or (packet.in_interface if is_bridged else "") or None,
+            "physdev": {"bridged": is_bridged, "out": is_bridged, "in": is_bridged or bool(packet.in_port)},
+        }
+        self._visited, is_certain = [], not chain.devices or bool(stage.iif or stage.oif)
+        returns, may_pass = self._chain(chain, 0, is_certain=is_certain)
+        if returns and chain.policy.effect is RuleEffect.DROP:
+            is_certain = is_certain and not may_pass
+            if is_certain or self._rises.get(chain.policy) != 0:
+                self.drops.append(self._hit(chain, chain.policy, is_certain))
+
+    def _chain(self, chain: Chain, depth: int, *, is_certain: bool) -> tuple[bool, bool]:
+        """Returns whether the packet may return from ``chain``, and whether it may be accepted in it."""
+        self._visited.append(chain)
+        returns = may_pass = False
+        for rule in chain.rules:
+            self._steps += 1
+            matched = applies(rule, self._facts) if self.is_complete else False
+            is_sure = is_certain and bool(matched) and not (returns or may_pass)
+            if matched is False or (not is_sure and self._rises.get(rule) == 0):
+                continue
+            ends = True
+            if rule.mark:
+                self._set_mark(rule.mark if is_sure else OPAQUE)
+            if rule.effect in (RuleEffect.DROP, RuleEffect.REJECT):
+                self.drops.append(self._hit(chain, rule, is_sure))
+                ends = not is_narrow(chain, rule)  # its fix deletes it
+            elif rule.effect in _NAT:
+                self._candidates.append(self._hit(chain, rule, is_sure))
+                may_pass = True
+            elif rule.effect is RuleEffect.ACCEPT:
+                may_pass = True
+            elif rule.effect is RuleEffect.RETURN:
+                returns = True
+            elif (
+                rule.effect in (RuleEffect.JUMP, RuleEffect.GOTO)
+                and rule.argument in chain.siblings
+                and depth < _MAX_DEPTH
+            ):
+                comes_back, passes = self._chain(chain.siblings[rule.argument], depth + 1, is_certain=is_sure)
+                may_pass |= passes
+                returns |= comes_back and rule.effect is RuleEffect.GOTO
+                ends = not comes_back or rule.effect is RuleEffect.GOTO
+            else:
+                self._is_tracked &= not (rule.effect is RuleEffect.NOTRACK and is_sure)
+                ends = False
+            if ends and matched:
+                return returns, may_pass
+        return True, may_pass
+
+    def _hit(self, chain: Chain, rule: FirewallRule, is_sure: bool) -> RuleHit:
+        is_certain = is_sure or self._rises.get(rule, 0) > 0
+        is_tracked = self._is_tracked and self._has_conntrack
+        return RuleHit(chain, rule, is_certain, self.packet, tuple(self._visited), is_tracked)
+
+    def _set_mark(self, mark: str) -> None:
+        match = re.fullmatch(r"(0x[0-9a-f]+)/(0x[0-9a-f]+)", mark)
+        if match and (self._mark is not None or match[2] == "0xffffffff"):
+            self._mark = (self._mark or 0) & ~int(match[2], 16) ^ int(match[1], 16)
+        else:
+            self._mark = None
+        self._facts["mark"] = None if self._mark is None else exactly(self._mark)
+
+    def _translate(self) -> bool:
+        """Applies the NAT rule that the last base chain found. Returns whether there is one."""
+        candidates, self._candidates = self._candidates, []
+        # Rules that share connections at random end with one that takes the rest.
+        balanced = candidates[-1:] if candidates and not candidates[-1].rule.tests(OPAQUE) else []
+        hit = next(iter([one for one in candidates if one.is_certain] or balanced), None)
+        if hit is None:
+            return False
+        self.translations.append(hit)
+        packet, (address, port) = self.packet, nat_target(hit.rule)
+        if hit.rule.effect is RuleEffect.REDIRECT:
+            is_six = family_of(packet) == "ip6"
+            loopback = "::1" if is_six else "127.0.0.1"
+            own = sorted(one for one in packet.local_addresses if (":" in one) == is_six and one != loopback)
+            if packet.traversal is Traversal.OUTPUT:
+                address = loopback
+            elif own and packet.destination not in own:
+                address = own[0]
+        if hit.rule.effect is not RuleEffect.SNAT:
+            self.packet = replace(packet, destination=address or packet.destination, port=port or packet.port)
+        return True
+
+
+def nat_target(rule: FirewallRule) -> tuple[str, int]:
+    """Returns the address and port that a NAT rule sets, or the first of a range. Either may be empty."""
+    match = re.fullmatch(r"(?:\[([^]]*)\][^:]*|([\d.]*)[\d./-]*)(?::(\d*)[\d/-]*)?", rule.argument)
+    if match is None:
+        return rule.argument.partition("-")[0] if ":" in rule.argument else "", 0
+    return match[1] or match[2] or "", int(match[3] or 0)
