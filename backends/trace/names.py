@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.names import unexpected_address
+from backends.model import Kind
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.swarm_ports import GOSSIP_TCP, GOSSIP_UDP
 from backends.trace.network import DEFAULT_BRIDGE
+from backends.trace.owners import group_of, owner_of
 from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
 
 NAME = "name"
 #: Docker's embedded DNS server.
-_DOCKER_DNS = "127.0.0.11"
-_RESET_DNS = f"echo nameserver {_DOCKER_DNS} >/etc/resolv.conf"
+DOCKER_DNS = "127.0.0.11"
+_RESET_DNS = f"echo nameserver {DOCKER_DNS} >/etc/resolv.conf"
 
 
 def check(pair: Pair) -> HopOutcome:
@@ -23,9 +25,18 @@ def check(pair: Pair) -> HopOutcome:
     For a test from ``web`` to ``db``, the name ``db`` must resolve to the right IP addresses inside ``web``'s
     container.
     """
-    if pair.target.is_node or not pair.a.id:
+    target = pair.target
+    if target.address and not target.typed:
+        kind = "an address" if target.service is None or target.is_replica else "a virtual IP"
+        return passed(NAME, f"not needed: {target.address} is {kind} of {target.name}")
+    if target.is_node or not pair.a.id:
         return passed(NAME, "not needed: reached by IP address")
-    return check_answer(pair, pair.target.service.name if pair.target.service is not None else pair.target.name)
+    return check_answer(pair, target.typed or (target.service.name if target.service is not None else target.name))
+
+
+def answer_text(answer: responses.LookupResult) -> str:
+    """Describes a successful lookup that Docker's DNS server did not answer from its own records."""
+    return f"{answer.name} → {listing(answer.addresses)}, from {'/etc/hosts' if answer.by == 'hosts' else 'DNS'}"
 
 
 def check_answer(pair: Pair, name: str) -> HopOutcome:
@@ -38,11 +49,15 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
     if answer.warning and not answer.addresses:
         return unknown(NAME, answer.warning)
     if answer.result != "ok":
-        return failed(NAME, _lookup_fault(pair, name, answer))
+        return failed(NAME, lookup_fault(pair, name, answer))
     expected = pair.addresses
     unexpected = [one for one in answer.addresses if one not in expected]
     warning = f"; {answer.warning}" if answer.warning else ""
     if not unexpected:
+        if pair.target.typed not in ("", pair.target.name):
+            by = ", from /etc/hosts" if answer.by == "hosts" else ""
+            text = f"{name} → {listing(answer.addresses)}, which is {pair.target.name}{by}{warning}"
+            return passed(NAME, text, ms=answer.ms)
         return passed(NAME, f"{name} → {listing(answer.addresses)}{warning or ', as expected'}", ms=answer.ms)
     if fault := _unexpected_fault(pair, name, answer, unexpected):
         return failed(NAME, fault, f"{name} → {listing(answer.addresses)}")
@@ -55,16 +70,26 @@ def _unexpected_fault(
     view, service = pair.view, pair.target.service
     causes = {one: unexpected_address(view, one, pair.snapshot.networks.values()) for one in unexpected}
     others = {owner.name for _, owner in causes.values() if owner and (service is None or owner.id != service.id)}
+    found = filter(None, (owner_of(pair.snapshot, one, pair.a) for one in unexpected))
+    others |= {group_of(pair.snapshot, one.key)[1] for one in found if one.key.kind is Kind.CONTAINER}
+    others.discard(pair.target.name)
+    source = pair.evidence.source.service
+    if others and answer.by == "hosts":
+        message = f"In {pair.a.name}, {name} resolves to {listing(sorted(others))} instead of {pair.target.name}."
+        fix = command_line("docker service update --host-rm", f"{name}:{unexpected[0]}", source.name) if source else ""
+        return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
     if others:
         owners = listing(sorted(others))
         message = f"In {pair.a.name}, {name} also resolves to {owners}: some requests go to the wrong service."
+        if pair.target.typed:
+            owners = listing(sorted({pair.target.name, *others}))
+            message = f"In {pair.a.name}, {name} resolves to {owners}: some requests go to the wrong service."
         hint = f"both use the name {name} on a shared network; give one of them a different alias"
         return pair.fault(FaultCause.AMBIGUOUS_NAME, message, "", "", f"{name} → {listing(answer.addresses)}", hint)
     outside = [one for one, (cause, _) in causes.items() if cause is FaultCause.FOREIGN_NAME]
     if outside:
         message = f"In {pair.a.name}, {name} resolves to {listing(outside)}, which is not in the swarm."
         if answer.by == "hosts":
-            source = pair.evidence.source.service
             fix = command_line("docker service update --host-rm", f"{name}:{outside[0]}", source.name) if source else ""
             return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
         by = f"DNS server {answer.by} answered for the full name {answer.full}"
@@ -80,7 +105,7 @@ def _unexpected_fault(
     return None
 
 
-def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
+def lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
     """Diagnoses a failed DNS lookup of ``name`` in the container ``pair.a``, and returns the cause."""
     node, inside = pair.node(pair.a), pair.view.containers.get(pair.a.id)
     servers = inside.servers if inside is not None else ()
@@ -92,7 +117,7 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
         connect = (command_line("docker network connect shared", end) for end in both)
         fix, hint = "; ".join(("docker network create shared", *connect)), "user-defined networks have DNS"
         return pair.fault(FaultCause.NAME_NOT_FOUND, message, fix, node, f"its address is {pair.address}", hint)
-    if pair.a.addresses and _DOCKER_DNS not in servers and pair.a.id:
+    if pair.a.addresses and DOCKER_DNS not in servers and pair.a.id:
         used = listing(servers) or "no server"
         message = f"{pair.a.name} uses {used} for DNS instead of Docker: {name} does not resolve there."
         fix = command_line("docker exec", pair.a.id[:12], "sh", "-c", _RESET_DNS)
@@ -103,7 +128,7 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
             f"Docker's DNS server does not respond in {pair.a.name}: {answer.result}.",
             command_line("docker restart", pair.a.id[:12]),
             node,
-            f"queried {answer.by or _DOCKER_DNS} for {name}",
+            f"queried {answer.by or DOCKER_DNS} for {name}",
             "the container has lost the firewall rules that redirect queries to Docker's DNS server"
             if answer.result == "refused"
             else "",
@@ -118,5 +143,5 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
     return pair.fault(
         FaultCause.NAME_NOT_FOUND,
         f"{name} does not resolve in {pair.a.name}, although it is running on a shared network.",
-        command_line("docker service update --force", name) if pair.target.service is not None else "",
+        command_line("docker service update --force", pair.target.service.name) if pair.target.service else "",
     )

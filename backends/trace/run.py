@@ -2,38 +2,110 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 
 from backends.cluster_api import Cluster
-from backends.model import Key, Kind
-from backends.trace.ends import TraceEnd, end_of, published
+from backends.model import Key
+from backends.trace.destination import Destination, DestinationFinder, end_for
+from backends.trace.ends import TraceEnd, TraceEndpoint, end_of, published
 from backends.trace.evaluate import report
-from backends.trace.evidence import Tester
-from backends.trace.report import TraceReport
+from backends.trace.evidence import MAX_REPLICAS, Tester
+from backends.trace.report import TracedPath, TraceReport, TraceVerdict
+
+_WORST_FIRST = (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN, TraceVerdict.REACHED)
 
 
-async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> TraceReport:
+async def trace(
+    cluster: Cluster,
+    source: Key,
+    target: Key | str,
+    port: int = 0,
+    protocol: str = "tcp",
+    *,
+    match: Key | None = None,
+    ambiguity: str = "",
+    prepare: Callable[[Iterable[str]], Awaitable[object]] | None = None,
+) -> TraceReport:
     """Tests whether ``source`` can reach ``target``, and reports the result of each step, such as DNS.
 
     ``target`` is one of:
 
     - The key of a service, task or container.
-    - An external address.
+    - A name or an address, as the source would use it. For ``match`` and ``ambiguity``, see ``DestinationFinder``.
     - The key of a node, to test the published port ``port`` on that node.
     - An empty string, to test that port on every node.
+
+    ``prepare`` is awaited with the IDs of nodes before they are first needed. That time is not part of the duration.
 
     A step that cannot be tested is reported as unknown. Raises ``LookupError`` if the source or the target no longer
     exists.
     """
-    started, snapshot = time.monotonic(), cluster.snapshot
-    if target == "":
-        to = published(snapshot, "", port, protocol)
+    started, prepared = time.monotonic(), set[str]()
+
+    async def need(*ends: TraceEnd | None) -> None:
+        nonlocal started
+        nodes = dict.fromkeys(one.node_id for end in ends if end is not None for one in (*end.endpoints, *end.backends))
+        if prepare is not None and nodes.keys() - prepared:
+            before = time.monotonic()
+            await prepare(nodes)
+            prepared.update(nodes)
+            started += time.monotonic() - before
+
+    client = end_of(cluster.snapshot, source)
+    replicas = client.endpoints[:MAX_REPLICAS]
+    if isinstance(target, str) and target:
+        await need(client, end_for(cluster, match, port, protocol) if match is not None else None)
+        finder = DestinationFinder(cluster, client, target, port, protocol, match, ambiguity)
+        found = await asyncio.gather(*map(finder.find, replicas))
+        groups = _grouped(client, replicas, found) or [(client, Destination(TraceEnd(target, host=target)))]
     elif isinstance(target, str):
-        to = TraceEnd(target, host=target)
-    elif target.kind is Kind.NODE:
-        to = published(snapshot, target.id, port, protocol)
+        groups = [(client, Destination(published(cluster.snapshot, "", port, protocol)))]
     else:
-        to = end_of(snapshot, target)
-    evidence = await Tester(cluster, end_of(snapshot, source), to, port, protocol).evidence()
-    return replace(report(evidence), seconds=time.monotonic() - started, at=time.time())
+        groups = [(client, Destination(end_for(cluster, target, port, protocol)))]
+    await need(client, *(one.end for _, one in groups))
+    name = f"{target}{f':{port}' if port else ''}{'/udp' if protocol == 'udp' else ''}"
+    reports = await asyncio.gather(*(_test(cluster, *group, name, port, protocol) for group in groups))
+    return replace(_merged(reports), seconds=time.monotonic() - started, at=time.time())
+
+
+def _grouped(
+    source: TraceEnd, replicas: Sequence[TraceEndpoint], found: Sequence[Destination]
+) -> list[tuple[TraceEnd, Destination]]:
+    """Splits the source by destination: ``host.docker.internal`` is another node for each replica."""
+    distinct = [one for index, one in enumerate(found) if one not in found[:index]]
+    if len(distinct) == 1:
+        return [(source, distinct[0])]
+    return [
+        (replace(source, endpoints=tuple(a for a, its in zip(replicas, found, strict=True) if its == one)), one)
+        for one in distinct
+    ]
+
+
+async def _test(
+    cluster: Cluster, source: TraceEnd, destination: Destination, name: str, port: int, protocol: str
+) -> TraceReport:
+    """Tests one destination. ``name`` is the target as typed."""
+    hops = tuple(hop for hop, _ in destination.hops)
+    if destination.end is not None:
+        tested = report(await Tester(cluster, source, destination.end, port, protocol).evidence())
+        paths = tuple(replace(one, hops=(*hops, *one.hops)) for one in tested.paths)
+        return replace(tested, paths=paths, remarks=(*destination.remarks, *tested.remarks))
+    fault = next((fault for _, fault in destination.hops if fault is not None), None)
+    paths = tuple(TracedPath(one.name, name, hops, fault) for one in source.endpoints[:MAX_REPLICAS])
+    message = f"Cannot determine whether {source.name} reaches {name}: {hops[-1].evidence}."
+    if paths[0].verdict is TraceVerdict.REACHED:
+        message = f"{source.name} reaches {name}, which is the container itself."
+    nodes = await cluster.inside.check_access(one.node_id for one in source.endpoints[:MAX_REPLICAS])
+    return TraceReport(source.name, name, fault.message if fault is not None else message, paths, nodes=nodes)
+
+
+def _merged(reports: Sequence[TraceReport]) -> TraceReport:
+    """Returns the report with the worst verdict, extended by the paths, nodes and remarks of the others."""
+    ordered = sorted(reports, key=lambda one: _WORST_FIRST.index(one.verdict))
+    paths = sorted((path for one in ordered for path in one.paths), key=lambda one: _WORST_FIRST.index(one.verdict))
+    nodes = {node.node_id: node for one in ordered for node in one.nodes}
+    remarks = dict.fromkeys(remark for one in ordered for remark in one.remarks)
+    return replace(ordered[0], paths=tuple(paths), nodes=tuple(nodes.values()), remarks=tuple(remarks))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from backends.faults.fault import NetworkFault
 from backends.state.wording import listing, plural
 from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 from tui.details.sheet import Sheet, commas, spaced
@@ -30,11 +31,13 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
     sheet.text((f"{sym(sign)} {label}", f"{tone} bold"), "  ", (report.message, "strong bold"), hang=2)
     if fault is not None:
         sheet.fact("cause", fault.cause.value)
-        if fault.fix:
-            on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
-            copy_hint = line("   ", ctx.key_hint("c", "copy"))
-            sheet.fact("fix", (fault.fix, "accent"), on, copy_hint)
+        _fix(sheet, fault, report)
     sheet.fact("also", report.impact)
+    for remark in report.remarks:
+        sheet.fact("remark", (remark.message, "warn"), (f"  {remark.cause.value}", "muted"))
+        for text in remark.evidence:
+            sheet.fact("", (text, "muted"))
+        _fix(sheet, remark, report)
     # Skipped nodes usually explain an unknown verdict, so they are shown next to it.
     unknown = report.verdict is TraceVerdict.UNKNOWN
     if unknown:
@@ -53,6 +56,18 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
     if not unknown:
         _skipped(sheet, report)
     return sheet.lines
+
+
+def fixable(report: TraceReport) -> NetworkFault | None:
+    """Returns the fault whose fix the page's keys act on: the cause or, if there is none, the first remark with one."""
+    return report.fault or next((one for one in report.remarks if one.fix), None)
+
+
+def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport) -> None:
+    if fault.fix:
+        on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
+        hints = line("   ", sheet.ctx.key_hint("c", "copy")) if fault is fixable(report) else line()
+        sheet.fact("fix", (fault.fix, "accent"), on, hints)
 
 
 def _drawing(path: TracedPath, cells: int) -> list[Line]:

@@ -1,16 +1,19 @@
-"""``dnet-tui trace``: diagnoses why a service or container cannot reach a target, such as ``db:5432``."""
+"""``dnet-tui trace``: diagnoses why a service or container cannot reach a target, such as ``db:5432`` or a URL."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.access.names import is_address
 from backends.api import Interest
 from backends.errors import BackendError, NotFound
-from backends.model import Kind
-from backends.trace.report import TraceReport, TraceVerdict
-from backends.trace.run import trace
-from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, target
+from backends.faults.fault import NetworkFault
+from backends.model import Kind, Snapshot
+from backends.state.relations import relations
+from backends.trace.ends import TraceEndpoint
+from backends.trace.owners import owner_of
+from backends.trace.report import HopResult, TraceReport, TraceVerdict
+from tui.actions.network.trace_endpoints import KINDS, is_url, parse_endpoint, problem_with, run_trace
+from tui.details.objects import matches, name_of
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
@@ -21,6 +24,8 @@ from tui.text.clean import clean
 
 CODES = {TraceVerdict.REACHED: 0, TraceVerdict.BLOCKED: 1, TraceVerdict.UNKNOWN: 3}
 _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}))
+_SWARM_WIDE = (Kind.SERVICE, Kind.TASK, Kind.NODE)
+_USAGE = "trace takes a source and a destination, or a URL: dnet-tui trace web db:5432"
 _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
 
@@ -30,26 +35,22 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     Raises ``UsageError``.
     """
     cluster = connection.cluster
-    if len(args.positionals) != 2 or not all(map(str.strip, args.positionals)):
-        raise UsageError("trace takes a source and a destination: dnet-tui trace web db:5432")
-    a, b = args.positionals
-    endpoint = parse_endpoint(b)
-    if isinstance(endpoint, str):
-        raise UsageError(endpoint)
+    *first, to = args.positionals or ("",)
+    if len(first) not in ((0, 1) if is_url(to) else (1,)) or not all(map(str.strip, args.positionals)):
+        raise UsageError(_USAGE)
+    if problem := _USAGE if any(map(is_url, first)) else problem_with(to):
+        raise UsageError(problem)
     try:
         result = await settle(cluster, _NEED, args.timeout)
-        try:
-            source, to = resolve_name(result.snapshot, a, KINDS), target(result.snapshot, *endpoint)
-            resolved = not isinstance(to, str) or not to or is_address(to)
-        except (BackendError, LookupError):
-            resolved = False
-        if not resolved:
+        if not all(matches(result.snapshot, name, _SWARM_WIDE) for name in first) or _needs_containers(
+            result.snapshot, to
+        ):
             # Wait for other nodes only now: standalone containers appear only in their own node's list.
             everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
             cluster.watch(Interest(kinds=everywhere.kinds))
             result = await settle(cluster, everywhere, args.timeout)
-            source, to = resolve_name(result.snapshot, a, KINDS, result.skipped), target(result.snapshot, *endpoint)
-        report = await trace(cluster, source, to, endpoint[1], endpoint[2])
+        source = resolve_name(result.snapshot, first[0], KINDS, result.skipped) if first else None
+        report = await run_trace(cluster, source, to)
     except LookupError as error:
         raise UsageError(str(error.args[0])) from None
     except NotFound as error:
@@ -67,18 +68,40 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return CODES[report.verdict]
 
 
+def _needs_containers(snapshot: Snapshot, to: str) -> bool:
+    """Returns whether the destination may be a standalone container, or be served by one."""
+    if isinstance(parsed := parse_endpoint(to), str):
+        return True  # a URL
+    name, port, protocol = parsed
+    if not name:
+        return not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports)
+    owner = owner_of(snapshot, name, TraceEndpoint("", ""))
+    return owner is None and not any(name_of(snapshot, key) == name for key in matches(snapshot, name, _SWARM_WIDE))
+
+
 def _print(report: TraceReport) -> None:
     fault, first = report.fault, report.first
     rows = [(report.verdict.value, report.message)]
     if fault is not None:
         rows.append(("cause", fault.cause.value))
-        rows += [("", line) for line in fault.evidence]
-        if fault.fix:
-            rows.append(("fix", fault.fix + (f"   on {fault.fix_on}" if fault.fix_on else "")))
+        rows += _evidence_and_fix(fault)
     if report.impact:
         rows.append(("also", report.impact))
+    for remark in report.remarks:
+        rows += [("remark", f"{remark.message} ({remark.cause.value})"), *_evidence_and_fix(remark)]
     rows.append(("path", f"{first.source} → {first.target}, {report.seconds:.1f} s"))
     for label, text in rows:
         plain.write(f"{label:<9}{clean(text)}\n")
+    printed = {text for _, text in rows}
     for hop in first.hops:
         plain.write(f"  {_SYMBOLS[hop.result.value]:<6}{hop.name:<16}{clean(hop.evidence)}\n")
+        for detail in hop.details if hop.result is not HopResult.PASS else ():
+            if detail and detail != hop.evidence and detail not in printed:
+                plain.write(f"{'':<24}{clean(detail)}\n")
+
+
+def _evidence_and_fix(fault: NetworkFault) -> list[tuple[str, str]]:
+    rows = [("", line) for line in fault.evidence]
+    if fault.fix:
+        rows.append(("fix", fault.fix + (f"   on {fault.fix_on}" if fault.fix_on else "")))
+    return rows

@@ -13,7 +13,7 @@ from backends.quoting import command_line
 from backends.state.mentions import mentioned
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, target
+from tui.actions.network.trace_endpoints import KINDS, is_url, parse_endpoint, problem_with, require_published, shown
 from tui.actions.opening import scope_with
 from tui.details.objects import find, name_of
 from tui.locations import Location
@@ -115,9 +115,11 @@ class TracePrompt(Prompt):
     def note(self) -> str:
         if self._key is None:
             return command_line("dnet-tui trace", self._chosen or "FROM", self._port)
-        return command_line("dnet-tui trace", name_of(self._snapshot, self._key), self._chosen or "TO:PORT")
+        return command_line("dnet-tui trace", name_of(self._snapshot, self._key), shown(self._chosen) or "TO:PORT")
 
     def _suggestions(self) -> list[TraceSuggestion]:
+        if is_url(self._edit.text):
+            return []
         typed = self._edit.text.partition(":")[0].lower()
         candidates = (
             suggest_targets(self._snapshot, self._key) if self._key is not None else suggest_sources(self._snapshot)
@@ -139,15 +141,15 @@ class TracePrompt(Prompt):
         left, at, right = self._edit.parts
         label = "to    " if self._key is not None else "from  "
         field = line((label, "muted"), (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold"))
-        hint = "NAME[:PORT], :PUBLISHED_PORT or an address" if self._key else "a node, service or container"
+        hint = "NAME[:PORT], :PUBLISHED_PORT, an address or a URL" if self._key else "a node, service or container"
         result = self._resolve() if self._edit.text else hint
         tone = "warn" if self._edit.text else "muted"
         out = [cut_line(line(field, "   ", (result if isinstance(result, str) else "", tone)), cells)]
         suggestions = self._suggestions()
         first = max(0, min(self._at - _MAX_SUGGESTIONS + 1, len(suggestions) - _MAX_SUGGESTIONS))
-        shown = suggestions[first : first + _MAX_SUGGESTIONS]
-        names = max((width(one.text) for one in shown), default=0)
-        for number, suggestion in enumerate(shown, first):
+        listed = suggestions[first : first + _MAX_SUGGESTIONS]
+        names = max((width(one.text) for one in listed), default=0)
+        for number, suggestion in enumerate(listed, first):
             selected = number == self._at and not (self._edit.text and self._at == 0)
             name = (suggestion.text.ljust(names), "strong bold" if selected else "")
             out.append(
@@ -160,11 +162,12 @@ class TracePrompt(Prompt):
         if self._key is None:
             source = find(self._snapshot, self._chosen, KINDS)
             return source if isinstance(source, str) else Location("trace", (source,), argument=self._port)
+        if problem := problem_with(self._chosen):
+            return problem
         parsed = parse_endpoint(self._chosen)
         try:
-            if isinstance(parsed, str):
-                return parsed
-            target(self._snapshot, *parsed)
+            if not isinstance(parsed, str) and not parsed[0]:
+                require_published(self._snapshot, *parsed[1:])
         except LookupError as error:
             return str(error.args[0])
         return Location("trace", scope_with(self._location, self._key), argument=self._chosen)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from backends import folders
@@ -14,6 +15,8 @@ MAX_LINES = 500
 
 #: Encodes a line break inside an entry in the file.
 _BREAK = "\r"
+#: A trace of a URL with a query or fragment. Any parameter may be a token, whatever its name.
+_TRACED_QUERY = re.compile(r"^[\s:]*trace\s[^?#]*[?#]", re.IGNORECASE)
 
 
 def _is_plain(line: str) -> bool:
@@ -22,7 +25,7 @@ def _is_plain(line: str) -> bool:
 
 def is_safe_to_store(line: str) -> bool:
     """Returns whether a command line is free of secrets, such as ``PASSWORD=…``, and may be saved in history."""
-    return redacted_text(line) == line
+    return redacted_text(line) == line and not _TRACED_QUERY.search(line)
 
 
 class CommandHistory:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.model import Key, Kind
 from tui.actions.handlers import page_key, with_arguments
-from tui.actions.network.trace_endpoints import KINDS, parse_endpoint
+from tui.actions.network.trace_endpoints import KINDS, is_url, problem_with, shown
 from tui.actions.opening import scope_with
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
@@ -12,40 +12,44 @@ from tui.details.objects import find, name_of
 from tui.locations import Location
 
 
-def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
+def _parse_endpoints(context: ActionContext) -> tuple[Key | None, str]:
     """Parses the arguments of ``:trace [FROM] TO``, which tests whether ``FROM`` can connect to ``TO``.
 
     Returns ``(source, destination)``. ``source`` identifies the object named ``FROM``, by default the selected one.
     ``destination`` is ``TO`` as typed, such as ``db:5432``, or empty if it is missing. Raises ``ValueError`` on bad
-    input.
+    input. A URL without ``FROM`` has no source: it is requested from the connected node.
     """
     *first, to = context.arguments or ("",)
-    if len(first) > 1:
+    if len(first) > 1 or any(map(is_url, first)):
         raise ValueError("trace takes a source and a destination, such as web db:5432")
     source: Key | str | None = next((one for one in context.targets if one.kind in KINDS), None)
     if first:
         source = find(context.snapshot, first[0], KINDS)
+    elif is_url(to):
+        source = None
     if isinstance(source, str):
         raise ValueError(source)
-    if source is None:
+    if source is None and not is_url(to):
         raise ValueError("trace needs a source and a destination here, such as web db:5432")
-    parsed = parse_endpoint(to) if to else ""
-    if to and isinstance(parsed, str):
-        raise ValueError(parsed)
+    if to and (problem := problem_with(to)):
+        raise ValueError(problem)
     return source, to
 
 
 def _preview(context: ActionContext) -> str:
     source, to = _parse_endpoints(context)
-    return (
-        f"Diagnoses why {name_of(context.snapshot, source)} cannot reach {to or 'a destination, which you enter next'}."
-    )
+    if source is None:
+        return f"Follows {shown(to)} from DNS to the task that serves it."
+    destination = shown(to) or "a destination, which you enter next"
+    return f"Diagnoses why {name_of(context.snapshot, source)} cannot reach {destination}."
 
 
-def _trace(context: ActionContext, endpoints: tuple[Key, str]) -> None:
+def _trace(context: ActionContext, endpoints: tuple[Key | None, str]) -> None:
     """Opens the page that traces connectivity to a destination. Prompts for the destination if none is given."""
     source, to = endpoints
-    if not to:
+    if source is None:
+        context.ui.go(Location("trace", argument=to))
+    elif not to:
         context.ui.prompt("trace", source)
     elif context.target == source:
         context.ui.go(Location("trace", scope_with(context.location, source), argument=to))
@@ -68,10 +72,10 @@ TRACE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="trace.of",
         title="trace",
-        help="Diagnoses why a source cannot reach a destination.",
+        help="Diagnoses why a source cannot reach a destination, or why a URL fails.",
         group="Object",
         verb="trace",
-        arguments="[FROM] TO[:PORT]",
+        arguments="[FROM] TO[:PORT]|URL",
         preview=_preview,
         run=with_arguments(_parse_endpoints, _trace),
     ),

@@ -1,13 +1,19 @@
-"""Parses a connectivity test's destination: ``web``, ``db:5432``, ``dns:53/udp`` or ``worker-1:8080``."""
+"""Parses a connectivity test's destination: ``web``, ``db:5432``, ``dns:53/udp``, ``worker-1:8080`` or a URL."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Awaitable, Callable, Iterable
+from typing import TYPE_CHECKING
 
-from backends.access.names import is_address
+from backends.access.names import is_address, is_host
 from backends.model import Key, Kind, Snapshot
 from backends.state.relations import relations
-from tui.details.objects import find
+from tui.details.objects import find, matches
+
+if TYPE_CHECKING:
+    from backends.cluster_api import Cluster
+    from backends.trace.report import TraceReport
 
 #: Kinds that an endpoint can be, in lookup order.
 KINDS = (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE)
@@ -17,12 +23,16 @@ _ENDPOINT = re.compile(r"(?:\[(?P<six>[^]]*)\]|(?P<name>[^/:]*))(?::(?P<port>\d+
 def parse_endpoint(text: str) -> tuple[str, int, str] | str:
     """Parses ``NAME[:PORT][/PROTOCOL]`` into name, port (0 if absent) and protocol, or returns an error message."""
     text = text.strip()
+    if "@" in text or "?" in text:  # which is not repeated, as it may hold a secret
+        return "A destination is NAME[:PORT], or a URL that starts with http:// or https://."
     if text.count(":") > 1 and not text.startswith("["):
         return (text, 0, "tcp") if is_address(text) else f"{text} is not a valid NAME:PORT, such as db:5432."
     match = _ENDPOINT.fullmatch(text)
     name = (match["six"] or match["name"] or "") if match else ""
     if match is None or not (name or match["port"]):
         return f"{text or 'An empty name'} is not a valid endpoint; use db, db:5432 or dns:53/udp."
+    if not (is_host(name) or not name):
+        return f"{name} is not a valid host name or IP address."
     port, protocol = int(match["port"] or 0), match["protocol"] or "tcp"
     if match["port"] and not 0 < port < 65536:
         return f"Invalid port {match['port']}; use 1 to 65535."
@@ -31,21 +41,63 @@ def parse_endpoint(text: str) -> tuple[str, int, str] | str:
     return name, port, protocol
 
 
-def target(snapshot: Snapshot, name: str, port: int, protocol: str) -> Key | str:
-    """Looks up the destination that the user named for a connectivity test, or raises ``LookupError``.
+def is_url(text: str) -> bool:
+    """Returns whether ``text`` is meant as a URL, valid or not."""
+    return "://" in text
 
-    An external host such as ``example.com`` is returned as is. An empty name means "``port`` on every node".
+
+def problem_with(text: str) -> str:
+    """Returns why ``text`` is neither an endpoint nor a URL that can be traced; empty if it is one."""
+    if is_url(text):
+        from backends.trace.url import parse_url
+
+        parsed: object = parse_url(text)
+    else:
+        parsed = parse_endpoint(text)
+    return parsed if isinstance(parsed, str) else ""
+
+
+def shown(text: str) -> str:
+    """Returns a destination for titles and file names. A URL loses its credentials, query and fragment."""
+    if not is_url(text):
+        return text
+    from backends.trace.url import parse_url
+
+    return "a URL" if isinstance(url := parse_url(text), str) else str(url)
+
+
+def require_published(snapshot: Snapshot, port: int, protocol: str) -> None:
+    """Raises ``LookupError`` unless a service or container publishes the port."""
+    if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):
+        raise LookupError(f"Port {port} is not published.")
+
+
+async def run_trace(
+    cluster: Cluster, source: Key | None, text: str, prepare: Callable[[Iterable[str]], Awaitable[object]] | None = None
+) -> TraceReport:
+    """Traces the destination ``text`` as the user typed it. Only a URL can do without a ``source``.
+
+    ``prepare`` is that of ``trace``. Raises ``LookupError`` with a message for the user.
     """
+    from backends.trace.run import trace
+
+    snapshot = cluster.snapshot
+    if is_url(text):
+        from backends.trace.url import parse_url, trace_url, url_nodes
+
+        if isinstance(url := parse_url(text), str):
+            raise LookupError(url)
+        if prepare is not None:
+            await prepare(url_nodes(snapshot, url, source))
+        return await trace_url(cluster, url, source)
+    if isinstance(parsed := parse_endpoint(text), str):
+        raise LookupError(parsed)
+    if source is None:
+        raise LookupError(f"A trace to {text} needs a source.")
+    name, port, protocol = parsed
     if not name:
-        if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):
-            raise LookupError(f"Port {port} is not published.")
-        return ""
-    key = find(snapshot, name, KINDS)
-    if isinstance(key, Key):
-        return key
-    node_key = next((node.key for node in snapshot.nodes.values() if node.address == name), None)
-    if node_key is not None:
-        return node_key
-    if is_address(name) or "." in name:
-        return name
-    raise LookupError(key)
+        require_published(snapshot, port, protocol)
+    found = find(snapshot, name, KINDS) if name else ""
+    match = found if isinstance(found, Key) else None
+    ambiguity = found if name and isinstance(found, str) and matches(snapshot, name, KINDS) else ""
+    return await trace(cluster, source, name, port, protocol, match=match, ambiguity=ambiguity, prepare=prepare)

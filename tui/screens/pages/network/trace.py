@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from backends.api import ExecRequest, Interest
-from backends.model import Key, Kind
+from backends.model import Key, Kind, LinkState
 from backends.state.relations import relations
-from backends.trace.ends import end_of
 from backends.trace.report import TraceReport
-from backends.trace.run import trace
-from tui.actions.network.trace_endpoints import parse_endpoint, target
+from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, run_trace, shown
 from tui.bridge import Frame
-from tui.details.objects import name_of
-from tui.details.trace import trace_lines
+from tui.details.objects import find, name_of
+from tui.details.trace import fixable, trace_lines
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.helper_consent import prepare_node_access
@@ -33,13 +32,15 @@ _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 #: Seconds after which opening the page runs the trace again.
 _MAX_AGE = 10.0
+#: Seconds to wait for the lists of containers.
+_LISTING_TIME = 1.5
 
 
 class TracePage(FactsPage):
     """Page that tests, hop by hop, whether a source can reach a target over the network.
 
     The source is the last object in the breadcrumb path, ``location.scope``. The target is ``location.argument``, such
-    as ``db:5432``.
+    as ``db:5432``. A URL needs no source.
     """
 
     ui: ShellUi
@@ -86,20 +87,14 @@ class TracePage(FactsPage):
         self._show(keep=False)
 
     async def _run(self) -> None:
-        snapshot, parsed = self.ui.cluster.snapshot, parse_endpoint(self.location.argument)
-        source = self.location.scope[-1]
+        async def prepare(node_ids: Iterable[str]) -> None:
+            if not await prepare_node_access(self.ui, node_ids, on_ask=lambda: self._set_asking(True)):
+                raise LookupError("Cancelled: nothing was tested.")
+            self._set_asking(False)
+
         try:
-            if isinstance(parsed, str):
-                raise LookupError(parsed)
-            to = target(snapshot, *parsed)
-            ends = [end_of(snapshot, source), *((end_of(snapshot, to),) if isinstance(to, Key) else ())]
-            nodes = [endpoint.node_id for end in ends for endpoint in end.endpoints]
-            nodes += snapshot.nodes if to == "" else ()
-            if await prepare_node_access(self.ui, dict.fromkeys(nodes), on_ask=lambda: self._set_asking(True)):
-                self._set_asking(False)
-                self._report = await trace(self.ui.cluster, source, to, parsed[1], parsed[2])
-            else:
-                self._problem = "Cancelled: nothing was tested."
+            await self._containers_listed()
+            self._report = await run_trace(self.ui.cluster, self._source, self.location.argument, prepare)
         except LookupError as error:
             self._problem = str(error.args[0])
         except Exception:
@@ -108,6 +103,21 @@ class TracePage(FactsPage):
         finally:
             if self.is_mounted:
                 self._show(keep=False)
+
+    @property
+    def _source(self) -> Key | None:
+        return self.location.scope[-1] if self.location.scope else None
+
+    async def _containers_listed(self) -> None:
+        """Waits briefly for the containers of the connected nodes: the destination may be one of them."""
+        cluster, deadline = self.ui.cluster, time.monotonic() + _LISTING_TIME
+        while time.monotonic() < deadline:
+            snapshot = cluster.snapshot
+            listed = {node_id for kind, node_id in snapshot.listed_on if kind is Kind.CONTAINER}
+            live = {id for id, link in snapshot.links.items() if link.state is LinkState.LIVE and id in snapshot.nodes}
+            if Kind.CONTAINER in snapshot.listed and live - {snapshot.node_id} <= listed:
+                return
+            await asyncio.sleep(0.05)
 
     def _set_asking(self, asking: bool) -> None:
         self._asking = asking
@@ -124,8 +134,8 @@ class TracePage(FactsPage):
         return (BLANK, ((f"{sym('changing')} testing each hop from that hop's network namespace", "chg"),))
 
     def title(self, ctx: RenderContext) -> Line:
-        source = name_of(ctx.snapshot, self.location.scope[-1])
-        return ((f"Trace from {source} to {self.location.argument}", ""),)
+        start = f"from {name_of(ctx.snapshot, self._source)} to " if self._source is not None else ""
+        return ((f"Trace {start}{shown(self.location.argument)}", ""),)
 
     def title_counts(self, ctx: RenderContext) -> Line:
         return super().title_counts(ctx) or (
@@ -137,15 +147,17 @@ class TracePage(FactsPage):
 
         If there is no such command, returns the page's text.
         """
-        fault = self._report.fault if self._report is not None else None
+        fault = fixable(self._report) if self._report is not None else None
         return fault.fix if fault is not None and fault.fix else super().clipboard_text()
 
     def file_name(self, ctx: RenderContext) -> str:
-        return f"trace-{name_of(ctx.snapshot, self.location.scope[-1])}-{self.location.argument}.txt"
+        names = [name_of(ctx.snapshot, key) for key in self.location.scope[-1:]]
+        target = shown(self.location.argument).partition("?")[0].rpartition("://")[2].strip("/").replace("/", "-")
+        return f"{'-'.join(('trace', *names, target))}.txt"
 
     def _open_shell(self) -> None:
         """Opens a shell on the node where the connectivity trace says that a fix is needed."""
-        fault = self._report.fault if self._report is not None else None
+        fault = fixable(self._report) if self._report is not None else None
         nodes = relations(self.ui.cluster.snapshot).node_names
         node_id = next((id for id, name in nodes.items() if fault is not None and name == fault.fix_on), None)
         if node_id is not None:
@@ -156,14 +168,19 @@ class TracePage(FactsPage):
     def _reverse(self) -> None:
         """Runs the connectivity test again in the opposite direction, from the destination to the source."""
         snapshot, parsed = self.ui.cluster.snapshot, parse_endpoint(self.location.argument)
-        try:
-            to = target(snapshot, *parsed) if not isinstance(parsed, str) else parsed
-        except LookupError as error:
-            to = str(error.args[0])
-        if not isinstance(to, Key):
-            self.ui.hint(f"{self.location.argument} is outside the swarm: cannot trace from there")
+        if self._source is None or isinstance(parsed, str):
+            self.ui.hint("the trace of a URL cannot be reversed")
             return
-        source = name_of(snapshot, self.location.scope[-1])
+        # The report knows what an alias or an address stands for.
+        names = (
+            (parsed[0], self._report.target.rpartition(":")[0] or self._report.target) if self._report else parsed[:1]
+        )
+        found = (find(snapshot, name, KINDS) for name in reversed(names) if name)
+        to = next((key for key in found if isinstance(key, Key)), None)
+        if to is None:
+            self.ui.hint(f"{self.location.argument} is not a service, container or node: cannot trace from there")
+            return
+        source = name_of(snapshot, self._source)
         self.ui.go(replace(self.location, scope=(*self.location.scope[:-1], to), argument=source), replace=True)
 
     @property

@@ -1,0 +1,226 @@
+"""Decides what a typed name or address means to each replica of a trace's source, by resolving it in there."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from ipaddress import ip_address
+
+from msgspec.structs import replace as changed
+
+from backends.access.names import is_address
+from backends.cluster_api import Cluster
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.model import Key, Kind
+from backends.probe import responses
+from backends.state.relations import relations
+from backends.state.wording import listing
+from backends.trace import loopback, owners, unresolved
+from backends.trace.ends import TraceEnd, TraceEndpoint, end_of, published
+from backends.trace.names import NAME, answer_text
+from backends.trace.network import NETWORK
+from backends.trace.owners import AddressOwner, DnsName
+from backends.trace.pair import HopOutcome, failed, passed
+
+#: Seconds for a DNS query, for a first connection attempt, and for listing the nodes' interfaces.
+_LIMIT = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class Destination:
+    """What one source replica is to be tested against."""
+
+    end: TraceEnd | None = None
+    """``None`` if ``hops`` are already the whole result."""
+    hops: tuple[HopOutcome, ...] = ()
+    """Hops that the tests of ``end`` do not cover."""
+    remarks: tuple[NetworkFault, ...] = ()
+
+
+class DestinationFinder:
+    """Finds the ``Destination`` for ``name``, which is a DNS name or an IP address.
+
+    ``match`` is the object that has this name or ID prefix in dnet-tui, if any. ``ambiguity`` is the error to raise if
+    several have it and the client does not know the name either.
+    """
+
+    def __init__(
+        self, cluster: Cluster, source: TraceEnd, name: str, port: int, protocol: str, match: Key | None, ambiguity: str
+    ) -> None:
+        self._cluster, self._snapshot, self._source = cluster, cluster.snapshot, source
+        self._name, self._port, self._protocol = name, port, protocol
+        self._match = end_for(cluster, match, port, protocol) if match is not None else None
+        self._ambiguity = ambiguity
+        self._known = owners.named(self._snapshot, name)
+
+    async def find(self, client: TraceEndpoint) -> Destination:
+        """Raises ``LookupError`` with ``ambiguity``."""
+        name, match = self._name, self._match
+        if is_address(name):
+            return await self._at(client, name if "%" in name else str(ip_address(name)))
+        visible = [one for one in self._known if client.id and one.network.id in client.addresses]
+        is_exact = match is not None and match.name == name
+        if match is not None and is_exact and (not visible or any(one.key == match.key for one in visible)):
+            return Destination(match)
+        response = await self._cluster.inside.request(
+            client.node_id, responses.LookupResults, "resolve", at=client.id, limit=_LIMIT, names=[name]
+        )
+        answer = response.named[0] if response is not None and response.named else None
+        if answer is not None and answer.addresses:
+            return await self._resolved(client, answer, visible)
+        if match is not None:
+            return Destination(match)
+        if visible:  # it should resolve, and the hops find out why it does not
+            return self._of_name(client, [self._best(visible)], visible)
+        if self._ambiguity:
+            raise LookupError(self._ambiguity)
+        outcome = answer and await unresolved.diagnose(self._cluster, self._source, client, answer)
+        return Destination(hops=(outcome,)) if outcome else Destination(TraceEnd(name, host=name))
+
+    def _best(self, names: Sequence[DnsName]) -> Key:
+        """Returns the first object that is running, or else the first."""
+        return next((one.key for one in names if end_of(self._snapshot, one.key).endpoints), names[0].key)
+
+    async def _resolved(
+        self, client: TraceEndpoint, answer: responses.LookupResult, visible: Sequence[DnsName]
+    ) -> Destination:
+        found = filter(None, (owners.owner_of(self._snapshot, one, client) for one in answer.addresses))
+        keys = sorted(
+            {one.key for one in found if one.key.kind is not Kind.NODE and one.network_id in client.addresses}
+        )
+        if keys and answer.by != "hosts":
+            return self._of_name(client, keys, visible)
+        groups = {owners.group_of(self._snapshot, key) for key in keys}
+        if visible and not groups & {owners.group_of(self._snapshot, one.key) for one in visible}:
+            return self._of_name(client, [self._best(visible)], visible)  # something hides Docker's name
+        # Docker writes host-gateway as an IPv4 and an IPv6 address. Most containers can use only the first.
+        return await self._at(client, min(answer.addresses, key=lambda one: ":" in one), answer)
+
+    def _of_name(self, client: TraceEndpoint, keys: Sequence[Key], visible: Sequence[DnsName]) -> Destination:
+        """Returns the destination for a name that Docker's DNS server has for the objects ``keys``."""
+        snapshot, name = self._snapshot, owners.canonical(self._name)
+        group, group_name = min(owners.group_of(snapshot, key) for key in keys)
+        members = [key for key in keys if owners.group_of(snapshot, key)[0] == group]
+        service = snapshot.services.get(group)
+        is_service = service is not None and (len(members) > 1 or any(one.key == service.key for one in visible))
+        end = end_of(snapshot, service.key if service is not None and is_service else members[0])
+        if service is None and len(members) > 1:
+            replicas = tuple(one for key in members for one in end_of(snapshot, key).endpoints)
+            end = replace(end, name=group_name, endpoints=replicas)
+        if name.startswith(owners.TASKS) or end.is_replica:
+            end = _without_virtual_ips(end)
+        if network := next((one for one in end.networks if name.endswith(f".{one.name.lower()}")), None):
+            end = _only_on(end, network.id)
+        answered = {owners.group_of(snapshot, key)[0] for key in keys}
+        hidden = {
+            f"{one.owner} on {one.network.name}"
+            for one in visible
+            if owners.group_of(snapshot, one.key)[0] not in answered
+        }
+        if self._match is not None and self._match.name == self._name and self._match.key is not None:
+            hidden.add(f"the {self._match.key.kind.value} {self._name}")
+        message = f"In {self._source.name}, {self._name} means {end.name}, not {listing(sorted(hidden))}."
+        remark = NetworkFault(FaultCause.AMBIGUOUS_NAME, message, FaultLocation("", self._source.name, end.name))
+        return Destination(replace(end, typed=self._name), remarks=(remark,) if hidden else ())
+
+    async def _at(
+        self, client: TraceEndpoint, address: str, answer: responses.LookupResult | None = None
+    ) -> Destination:
+        """Returns the destination for one address: as typed, or from an ``answer`` that is not Docker's own."""
+        outside, ip = Destination(TraceEnd(self._name, host=self._name if answer else address)), ip_address(address)
+        resolved = (passed(NAME, answer_text(answer)),) if answer is not None else ()
+        if ip.is_loopback or ip.is_unspecified:
+            if not client.id:
+                return outside
+            addresses = answer.addresses if answer is not None else (address,)
+            port = await loopback.check(self._cluster, client, self._name, addresses, self._port, self._protocol)
+            return Destination(hops=(*resolved, port))
+        owner = owners.owner_of(self._snapshot, address, client) or await self._node_with(client, address)
+        if owner is None:
+            fault = self._ended(client, address, answer)
+            if fault is None or await self._responds(client, address):
+                return outside
+            return Destination(hops=(failed(NAME, fault),))
+        end = replace(end_for(self._cluster, owner.key, self._port, self._protocol), address=address)
+        if owner.key.kind is Kind.NODE:
+            is_elsewhere = answer is not None and answer.by != "hosts" and len(answer.addresses) > 1
+            return outside if is_elsewhere else Destination(end, resolved)
+        if owner.network_id not in client.addresses:
+            if await self._responds(client, address):
+                return outside  # it is routed, or a machine outside has the same address
+            if fault := self._on_other_network(client, end, owner):
+                return Destination(hops=(*resolved, failed(NETWORK, fault)))
+        end = _only_on(end if owner.key.kind is Kind.SERVICE else _without_virtual_ips(end), owner.network_id)
+        return Destination(replace(end, typed=self._name if answer is not None else ""))
+
+    async def _node_with(self, client: TraceEndpoint, address: str) -> AddressOwner | None:
+        """Looks for ``address`` on the nodes' interfaces: the swarm knows only one address of each node."""
+        if not self._snapshot.nodes:
+            return None
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_LIMIT):
+                await self._cluster.routes.fetch(force=True)
+        node_id = owners.node_with(self._cluster.routes.cached, address, client)
+        return AddressOwner(Key(Kind.NODE, node_id)) if node_id in self._snapshot.nodes else None
+
+    async def _responds(self, client: TraceEndpoint, address: str) -> bool:
+        if not self._port:
+            return False
+        values = {"at": client.id, "limit": _LIMIT, "to": [(address, self._port)], "protocol": self._protocol}
+        response = await self._cluster.inside.request(
+            client.node_id, responses.ConnectResults, "connect", timeout=None, **values
+        )
+        return response is not None and any(one.result == "open" for one in response.connected)
+
+    def _ended(self, client: TraceEndpoint, address: str, answer: responses.LookupResult | None) -> NetworkFault | None:
+        """Returns a fault if ``address`` was that of a task that has ended."""
+        task = owners.past_owner(self._snapshot, address, client)
+        service = self._snapshot.services.get(task.service_id) if task is not None else None
+        if task is None or service is None:
+            return None
+        message = f"{address} belonged to a task of {service.name} that has ended."
+        evidence = (
+            *((answer_text(answer),) if answer is not None else ()),
+            f"{relations(self._snapshot).task_name(task)} ({task.id[:12]}) is {task.state}",
+            f"connect to the name {service.name}: a new task gets a new address",
+        )
+        where = FaultLocation("", client.name, service.name)
+        return NetworkFault(FaultCause.CACHED_ADDRESS, message, where, evidence=evidence)
+
+    def _on_other_network(self, client: TraceEndpoint, end: TraceEnd, owner: AddressOwner) -> NetworkFault | None:
+        """Returns a fault if the client shares a network with ``end``, but not the one that has the address."""
+        shared = [one.name for one in end.networks if one.id in client.addresses]
+        network = self._snapshot.networks.get(owner.network_id)
+        if not shared or network is None or network.driver not in ("overlay", "bridge"):
+            return None
+        message = (
+            f"{end.address} is the address of {end.name} on {network.name}, and {client.name} is not on that network."
+        )
+        hint = f"both are on {listing(shared)}: connect to the name {end.service.name if end.service else end.name}"
+        where = FaultLocation("", client.name, end.name)
+        return NetworkFault(FaultCause.OTHER_NETWORK_ADDRESS, message, where, evidence=(hint,))
+
+
+def end_for(cluster: Cluster, key: Key, port: int, protocol: str) -> TraceEnd:
+    """Returns an object as the target of a trace. For a node, that is the port ``port`` on it."""
+    snapshot = cluster.snapshot
+    return published(snapshot, key.id, port, protocol) if key.kind is Kind.NODE else end_of(snapshot, key)
+
+
+def _without_virtual_ips(end: TraceEnd) -> TraceEnd:
+    """Returns ``end`` for a client that connects to the tasks directly."""
+    return end if end.service is None else replace(end, service=changed(end.service, virtual_ips=()))
+
+
+def _only_on(end: TraceEnd, network_id: str) -> TraceEnd:
+    """Returns ``end`` with only its addresses on one network."""
+    networks = tuple(one for one in end.networks if one.id == network_id)
+    if not networks:
+        return end
+    endpoints = (
+        replace(one, addresses={id: address for id, address in one.addresses.items() if id == network_id})
+        for one in end.endpoints
+    )
+    return replace(end, networks=networks, endpoints=tuple(endpoints))

@@ -1,0 +1,164 @@
+"""Finds the object that has an IP address, and the objects that Docker's DNS server knows by a name."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from backends.change.network.subnets import read_address
+from backends.model import RUNNING, Container, Key, Kind, Network, Snapshot, Task
+from backends.model.routes import KnownRoutes
+from backends.state.relations import relations
+from backends.trace.ends import TraceEndpoint
+
+TASKS = "tasks."
+#: Networks without DNS for containers.
+_NO_DNS = ("bridge", "host", "none")
+#: Prefixes of the interfaces that Docker creates on every node, often with the same address.
+_DOCKER_BRIDGES = ("docker", "br-")
+_COMPOSE_SERVICE = "com.docker.compose.service"
+
+
+@dataclass(frozen=True, slots=True)
+class AddressOwner:
+    """The service (for a virtual IP), task, container or node that has an address."""
+
+    key: Key
+    network_id: str = ""
+    node_id: str = ""
+    """The node to which the address is local; empty if it means the same on all nodes."""
+
+
+@dataclass(frozen=True, slots=True)
+class DnsName:
+    """A name that Docker's DNS server has for a service or a standalone container on one network."""
+
+    name: str
+    key: Key
+    owner: str
+    """The name of the service or container."""
+    network: Network
+
+    @property
+    def spellings(self) -> tuple[str, ...]:
+        """The name itself, ``NAME.NETWORK`` and, for a service, both with ``tasks.`` in front."""
+        forms = (self.name.lower(), f"{self.name}.{self.network.name}".lower())
+        return (*forms, *(TASKS + form for form in forms if self.key.kind is Kind.SERVICE))
+
+
+def canonical(name: str) -> str:
+    """Returns a name in the form in which DNS compares it."""
+    return name.lower().removesuffix(".")
+
+
+def owner_of(snapshot: Snapshot, address: str, client: TraceEndpoint) -> AddressOwner | None:
+    """Returns what ``address`` means to ``client``, as far as the snapshot knows.
+
+    Bridge addresses such as 172.17.0.2 repeat on every node. The client's networks come first, then the nodes, then the
+    client's node. An address that only other nodes have, and several of them, has no owner.
+    """
+
+    def distance(owner: AddressOwner) -> int:
+        if owner.node_id not in ("", client.node_id):
+            return 4
+        if owner.key.kind is Kind.NODE:
+            return 1
+        return 0 if owner.network_id in client.addresses else 2 if owner.node_id else 3
+
+    owners = sorted(dict.fromkeys(_owners(snapshot, address, client.node_id)), key=distance)
+    return owners[0] if owners and (distance(owners[0]) < 4 or len(owners) == 1) else None
+
+
+def _owners(snapshot: Snapshot, address: str, client_node: str) -> Iterator[AddressOwner]:
+    for node in snapshot.nodes.values():
+        if _is(address, node.address) and node.state != "down":
+            yield AddressOwner(node.key)
+    for network in snapshot.networks.values():
+        is_local_bridge = (
+            network.driver == "bridge" and network.node_id == client_node and client_node in snapshot.nodes
+        )
+        if is_local_bridge and any(_is(address, config.gateway) for config in network.ipam.configs):
+            yield AddressOwner(Key(Kind.NODE, client_node), network.id, client_node)
+    for service in snapshot.services.values():
+        yield from (
+            AddressOwner(service.key, vip.network_id) for vip in service.virtual_ips if _is(address, vip.address)
+        )
+    for task in snapshot.tasks.values():
+        if not task.is_over:
+            yield from (AddressOwner(task.key, id) for id in _networks_with(task, address))
+    for container in snapshot.containers.values():
+        for attached in container.networks if container.state in RUNNING else ():
+            if _is(address, attached.ipv4) or _is(address, attached.ipv6):
+                key = Key(Kind.TASK, container.task_id) if container.task_id in snapshot.tasks else container.key
+                found = snapshot.networks.get(attached.network_id)
+                is_local = found is None or found.driver == "bridge"
+                yield AddressOwner(key, attached.network_id, container.node_id if is_local else "")
+
+
+def node_with(routes: KnownRoutes, address: str, client: TraceEndpoint) -> str:
+    """Returns the ID of the node that has ``address`` on an interface, preferring the client's; empty if none has."""
+    ids = {
+        machine.node_id
+        for machine in routes.machines
+        for interface in machine.interfaces
+        if any(_is(address, text) for text in interface.addresses)
+        and (machine.node_id == client.node_id or not interface.name.startswith(_DOCKER_BRIDGES))
+    }
+    return client.node_id if client.node_id in ids else ids.pop() if len(ids) == 1 else ""
+
+
+def past_owner(snapshot: Snapshot, address: str, client: TraceEndpoint) -> Task | None:
+    """Returns the ended task that last had ``address`` on one of the client's networks."""
+    ended = (task for task in snapshot.tasks.values() if task.is_over)
+    owners = (task for task in ended if client.addresses.keys() & _networks_with(task, address))
+    return max(owners, key=lambda task: task.since or 0.0, default=None)
+
+
+def _networks_with(task: Task, address: str) -> list[str]:
+    return [one.network_id for one in task.networks if any(_is(address, text) for text in one.addresses)]
+
+
+def _is(address: str, text: str) -> bool:
+    """Returns whether ``text``, which may have a prefix length, is ``address``. IPv6 has several spellings."""
+    text = text.partition("/")[0]
+    return text == address or (":" in text and ":" in address and read_address(text) == read_address(address))
+
+
+def group_of(snapshot: Snapshot, key: Key) -> tuple[str, str]:
+    """Returns an ID that the replicas of one Swarm or Compose service have in common, and that service's name.
+
+    Any other container is a group of its own.
+    """
+    service_id = snapshot.tasks[key.id].service_id if key.kind is Kind.TASK else key.id
+    if (service := snapshot.services.get(service_id)) is not None:
+        return service.id, service.name
+    container = snapshot.containers.get(key.id, Container(id=key.id, name=key.id[:12]))
+    if container.project and (name := container.labels.get(_COMPOSE_SERVICE)):
+        return f"{container.project}/{name}", f"{container.project}-{name}"
+    return container.id, container.name
+
+
+def dns_names(snapshot: Snapshot) -> Iterator[DnsName]:
+    """Yields the names and aliases of all services and standalone containers, whether or not they are running."""
+    index = relations(snapshot)
+    for network in snapshot.networks.values():
+        if network.ingress or network.name in _NO_DNS:
+            continue
+        for service in index.services_on(network):
+            aliases = (
+                name for one in service.networks if one.target in (network.id, network.name) for name in one.aliases
+            )
+            for name in dict.fromkeys((service.name, *aliases)):
+                yield DnsName(name, service.key, service.name, network)
+        for container in index.containers_in(network):
+            if (attached := index.attachment(container, network)) is not None and not container.task_id:
+                # Most engines list no aliases. Compose always adds the service's name as one.
+                names = (container.name, *attached.aliases, container.labels.get(_COMPOSE_SERVICE, ""))
+                for name in dict.fromkeys(filter(None, names)):
+                    yield DnsName(name, container.key, container.name, network)
+
+
+def named(snapshot: Snapshot, name: str) -> list[DnsName]:
+    """Returns the entries that Docker's DNS server would match with ``name``, on any network."""
+    wanted = canonical(name)
+    return [one for one in dns_names(snapshot) if wanted in one.spellings]
