@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.stage import live
-from tui.actions.network.trace_endpoints import parse_endpoint, target
+from tui.actions.line.history import is_safe_to_store
+from tui.actions.network.trace_endpoints import parse_endpoint, problem_with, require_published, shown
 
 
 @pytest.mark.parametrize(
@@ -32,13 +33,22 @@ def test_invalid_endpoint_returns_error_message(text: str) -> None:
     assert error.endswith(".")
 
 
-def test_unknown_name_may_be_external() -> None:
-    # GIVEN names that are not in the swarm
-    snapshot = live()
-    # THEN a dotted name and an address are external; any other name is an error
-    assert target(snapshot, "db.example.com", 443, "tcp") == "db.example.com"
-    assert target(snapshot, "192.0.2.7", 443, "tcp") == "192.0.2.7"
-    with pytest.raises(LookupError, match="There is no"):
-        target(snapshot, "nobody", 443, "tcp")
+def test_port_without_a_name_must_be_published() -> None:
     with pytest.raises(LookupError, match="Port 4711 is not published"):
-        target(snapshot, "", 4711, "tcp")
+        require_published(live(), 4711, "tcp")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "https://ops:hunter2@shop.example.com/",
+        "https://shop.example.com/cart?x=hunter2",
+        "https://shop.example.com/cart#hunter2",
+        "ftp://ops:hunter2@shop.example.com/",
+        "shop.example.com/cart?x=hunter2",
+        "ops:hunter2@db:5432",
+    ],
+)
+def test_secret_in_a_destination_is_neither_shown_nor_stored(text: str) -> None:
+    assert "hunter2" not in problem_with(text) + shown(text)
+    assert problem_with(text) or not is_safe_to_store(f"trace {text}")

@@ -60,7 +60,7 @@ def problem_with(text: str) -> str:
 def shown(text: str) -> str:
     """Returns a destination for titles and file names. A URL loses its credentials, query and fragment."""
     if not is_url(text):
-        return text
+        return re.sub(r"\?.*", "?…", text.rpartition("@")[2])
     from backends.trace.url import parse_url
 
     return "a URL" if isinstance(url := parse_url(text), str) else str(url)
