@@ -35,6 +35,8 @@ _LINKS = (
     "etc/nsswitch.conf etc/passwd etc/pki etc/protocols etc/services etc/ssl"
 )
 CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
+#: Runs the command that follows in the node's own file system. The container already has its processes and network.
+ENTER_HOST = ("nsenter", "--target", "1", "--mount", "--uts", "--ipc", "--")
 
 
 def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:

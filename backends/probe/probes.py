@@ -7,11 +7,13 @@ container.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
+import contextlib
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
+from backends.api import ExecRequest
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unsupported
 from backends.model import LinkState, Snapshot
 from backends.model.node_reports import Hello
@@ -19,7 +21,7 @@ from backends.node_program import PROBE, SHELL_LINE, NodeProgram
 from backends.probe import helper, responses
 
 if TYPE_CHECKING:
-    from backends.api import Engine, ExecSession
+    from backends.api import Engine, ExecSession, Json
 
 _Response = TypeVar("_Response")
 #: Seconds that a running probe has to respond before its node counts as disconnected.
@@ -142,6 +144,28 @@ class NodeProbePool:
                 return NodeAccess(node_id, problem=why, hint=error.hint, needs_helper=isinstance(error, NeedsHelper))
 
         return tuple(await asyncio.gather(*map(check, dict.fromkeys(node_ids))))
+
+    @contextlib.asynccontextmanager
+    async def root_shell(
+        self, node_id: str, method: PrivilegeMethod, capabilities: Sequence[str] = ()
+    ) -> AsyncIterator[ExecSession]:
+        """Starts ``sh`` as root on a node's host, by the ``method`` that ``check_access`` has reported.
+
+        A helper container gets ``capabilities`` in addition to its usual ones. Raises ``BackendError``.
+        """
+        async with contextlib.AsyncExitStack() as stack:
+            if method in (PrivilegeMethod.ROOT, PrivilegeMethod.SUDO):
+                shell = await self._start(node_id, f"cd /; exec {'sudo -n ' * (method is PrivilegeMethod.SUDO)}sh")
+            elif self.helpers:
+                engine = await self._cluster.engine_at(node_id)
+                host: dict[str, Json] = {**helper.ON_HOST, "CapAdd": [*helper.CAPABILITIES, *capabilities]}
+                id, holder = await helper.run(engine, ("cat",), host)
+                stack.push_async_callback(holder.close)
+                shell = await engine.exec(id, ExecRequest((*helper.ENTER_HOST, "/bin/sh"), tty=False))
+            else:
+                raise NeedsHelper("Helper containers are not allowed.")
+            stack.push_async_callback(shell.close)
+            yield shell
 
     async def aclose(self) -> None:
         """Stops the network diagnostic script on every node, along with any container started to run it."""

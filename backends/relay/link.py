@@ -39,7 +39,7 @@ from backends.ssh.shell import Collector
 from backends.ssh.streams import ChannelStream
 
 _T = TypeVar("_T")
-_ENTER = ("nsenter", "--target", "1", "--mount", "--uts", "--ipc", "--", "/bin/sh", "-c")
+_ENTER = (*helper.ENTER_HOST, "/bin/sh", "-c")
 _LOGIN_SHELL = (
     'cd; SHELL=$(getent passwd 0 | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/bash; export SHELL; exec "$SHELL" -l'
 )

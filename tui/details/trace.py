@@ -25,19 +25,20 @@ _LABEL = 8
 _MAX_OTHER_PATHS = 12
 
 
-def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
+def trace_lines(report: TraceReport, ctx: RenderContext, cells: int, fix_key: str = "") -> Sequence[Line]:
+    """Renders a report. ``fix_key`` is the key that runs its fix, if that is allowed."""
     sheet, fault = Sheet(ctx, cells, label=_LABEL), report.fault
     sign, tone, label = _VERDICTS[report.verdict]
     sheet.text((f"{sym(sign)} {label}", f"{tone} bold"), "  ", (report.message, "strong bold"), hang=2)
     if fault is not None:
         sheet.fact("cause", fault.cause.value)
-        _fix(sheet, fault, report)
+        _fix(sheet, fault, report, fix_key)
     sheet.fact("also", report.impact)
     for remark in report.remarks:
         sheet.fact("remark", (remark.message, "warn"), (f"  {remark.cause.value}", "muted"))
         for text in remark.evidence:
             sheet.fact("", (text, "muted"))
-        _fix(sheet, remark, report)
+        _fix(sheet, remark, report, fix_key)
     # Skipped nodes usually explain an unknown verdict, so they are shown next to it.
     unknown = report.verdict is TraceVerdict.UNKNOWN
     if unknown:
@@ -63,10 +64,11 @@ def fixable(report: TraceReport) -> NetworkFault | None:
     return report.fault or next((one for one in report.remarks if one.fix), None)
 
 
-def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport) -> None:
+def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport, key: str) -> None:
     if fault.fix:
         on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
-        hints = line("   ", sheet.ctx.key_hint("c", "copy")) if fault is fixable(report) else line()
+        run = line("  ", (key, "strong bold"), (" run", "muted")) if key else line()
+        hints = line("   ", sheet.ctx.key_hint("c", "copy"), run) if fault is fixable(report) else line()
         sheet.fact("fix", (fault.fix, "accent"), on, hints)
 
 

@@ -33,6 +33,8 @@ from backends.redaction import redacted_text
 FORMAT = 2
 #: Start of ``JournalEntry.line`` in the entries of the Swarm link; its action follows.
 SWARM_LINK = "Swarm link: "
+#: Start of ``JournalEntry.line`` for a fix that ran in a shell; ``NODE: COMMAND`` follows.
+NODE_COMMAND = "Shell on "
 #: Bytes read from the end to show the last entries.
 _TAIL = 1 << 20
 #: Size in bytes at which the file is rotated.
@@ -113,13 +115,13 @@ class JournalEntry:
     partial: bool = False
     """True if some requests were applied before a refusal or a conflict."""
     user: str = ""
-    """The local user. Only entries of the Swarm link have this field and ``nodes``."""
+    """The local user. Only entries that are not docker commands have this field and ``nodes``."""
     nodes: tuple[str, ...] = ()
 
     @property
     def is_command(self) -> bool:
-        """False for an entry of the Swarm link, whose ``line`` cannot be run."""
-        return not self.line.startswith(SWARM_LINK)
+        """False for an entry of the Swarm link or of a shell command, whose ``line`` cannot be run."""
+        return not self.line.startswith((SWARM_LINK, NODE_COMMAND))
 
     @property
     def keys(self) -> tuple[Key, ...]:

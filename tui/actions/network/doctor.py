@@ -42,6 +42,14 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         panes=frozenset({"list"}),
         footer=2,
     ),
+    page_key(
+        "doctor.fix",
+        "run fix",
+        "Shows the plan of the fix, runs it on its node, and checks again.",
+        "f",
+        footer=2,
+        changes=True,
+    ),
     page_key("doctor.trace", "trace", "Traces the network path between two affected containers.", "T", footer=4),
     page_key("doctor.run", "run again", "Runs all checks again.", "r", footer=3),
 )

@@ -91,6 +91,14 @@ TRACE: tuple[ActionSpec, ...] = (
         run=lambda context: context.ui.prompt("trace-port"),
     ),
     page_key("trace.again", "rerun", "Tests every hop again.", "r", footer=1),
+    page_key(
+        "trace.fix",
+        "run fix",
+        "Shows the plan of the fix, runs it on its node, and traces again.",
+        "f",
+        footer=1,
+        changes=True,
+    ),
     page_key("trace.shell", "node shell", "Opens a shell on the node that needs the fix.", "x", footer=3),
     page_key("trace.reverse", "reverse", "Traces in the opposite direction.", "R", footer=2),
 )

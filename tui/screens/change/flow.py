@@ -105,6 +105,7 @@ class _Change:
     change.
     """
     dry: bool = False
+    always_ask: bool = False
     merged: Compiled | None = None
     """After a conflict, the merged change from ``Outcome.retry``, which replaces the original request."""
     page: Page | None = None
@@ -158,14 +159,18 @@ class ChangeFlow:
         node: str = "",
         read: Json = None,
         on: ChangeCallbacks | None = None,
+        always_ask: bool = False,
     ) -> None:
         """Plans a docker command, has the user confirm it, and sends it, all in the background.
 
-        If the command comes from an edit form, pass the original spec as ``read``, to detect concurrent edits.
+        If the command comes from an edit form, pass the original spec as ``read``, to detect concurrent edits. With
+        ``always_ask``, even a harmless command needs confirmation: the user has not written it.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
-        self._start(_Change(request=request, targets=tuple(targets), title=title, read=read, on=on))
+        self._start(
+            _Change(request=request, targets=tuple(targets), title=title, read=read, on=on, always_ask=always_ask)
+        )
 
     def _start(self, change: _Change) -> None:
         if not change.dry and self._ui.defer_until_confirmed(lambda: self._start(change)):
@@ -298,6 +303,7 @@ class ChangeFlow:
 
         needs_confirmation = (
             whole.plan.verdict is not ConfirmationLevel.DO
+            or change.always_ask
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)
         )

@@ -32,6 +32,7 @@ from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
     from backends.faults.fault import NetworkFault
+    from tui.screens.change.protocol import ChangeUi
     from tui.tables.network.doctor import DoctorRow
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
@@ -45,14 +46,22 @@ class DoctorPage(ListPage):
     If there is room, a summary of the checks that passed appears below the problems.
     """
 
+    ui: ChangeUi
+
     def __init__(self, location: Location) -> None:
         super().__init__(location, doctor_table(lambda: self._result))
         self.rest_rule = TitleRule(id="rest-rule")
         self.rest = LinesView(id="rest", margin=2)
         self._result: DoctorResult | None = None
         self._check_task = TaskSlot()
-        self._checks_started = False
-        self._acts |= {"doctor-run": self._start_checks, "copy-command": self._copy, "doctor-trace": self._trace}
+        self._fix_task = TaskSlot()
+        self._checks_started = self._is_outdated = False
+        self._acts |= {
+            "doctor-run": self._start_checks,
+            "copy-command": self._copy,
+            "doctor-trace": self._trace,
+            "doctor-fix": self._fix,
+        }
 
     def compose(self) -> ComposeResult:
         yield from super().compose()
@@ -79,7 +88,7 @@ class DoctorPage(ListPage):
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)
-        if self._result is None or time.time() - self._result.report.at > _MAX_AGE:
+        if self._result is None or self._is_outdated or time.time() - self._result.report.at > _MAX_AGE:
             self._start_checks()
 
     def frame(self, frame: Frame) -> None:
@@ -98,7 +107,7 @@ class DoctorPage(ListPage):
         self.close()
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
-            self._checks_started = True
+            self._checks_started, self._is_outdated = True, False
             self._check_task.replace(self.ui.start_task(self._run(), "doctor"))
         self.show_rules()
 
@@ -166,6 +175,29 @@ class DoctorPage(ListPage):
             self.ui.copy(row.fault.fix, "the fix")
         elif row is not None:
             self.ui.hint("no fix command for this finding" if row.fault is not None else "nothing to fix here")
+
+    def _fix(self) -> None:
+        """Offers to run the fix of the selected finding, and runs the checks again afterwards."""
+        from tui.screens.change.fix import FixOffer
+
+        row, result = self.one_row(), self._result
+        if row is None or result is None or self._fix_task.running:
+            return
+        if self._check_task.running or row.fault is None:
+            self.ui.hint("the checks are still running" if self._check_task.running else "nothing to fix here")
+            return
+
+        def is_current() -> bool:
+            return self._result is result and self.ui.nav.location.view == "doctor"
+
+        def on_changed(_: object) -> bool:
+            self._is_outdated = True
+            if self.ui.nav.location.view == "doctor":
+                self._start_checks()
+            return False
+
+        offer = FixOffer(self.ui, row.fault, result.report.at, is_current, on_changed)
+        self._fix_task.replace(self.ui.start_task(offer.run(), "fix"))
 
     def _trace(self) -> None:
         row, ctx = self.one_row(), self.ctx

@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from backends.api import ExecRequest, Interest
 from backends.model import Key, Kind, LinkState
@@ -14,18 +14,21 @@ from backends.state.relations import relations
 from backends.trace.report import TraceReport
 from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, run_trace, shown
 from tui.bridge import Frame
+from tui.details.fix import result_lines
 from tui.details.objects import find, name_of
 from tui.details.trace import fixable, trace_lines
 from tui.locations import Location
 from tui.render import RenderContext
+from tui.screens.change.protocol import ChangeUi
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.facts import FactsPage
+from tui.screens.picker import ShellUi
 from tui.screens.tasks import TaskSlot
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
 
 if TYPE_CHECKING:
-    from tui.screens.picker import ShellUi
+    from backends.faults.fix_run import FixResult
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
@@ -34,6 +37,12 @@ _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 _MAX_AGE = 10.0
 #: Seconds to wait for the lists of containers.
 _LISTING_TIME = 1.5
+#: Lines of a fix's output that are shown above the repeated trace.
+_MAX_OUTPUT = 6
+
+
+class TraceUi(ShellUi, ChangeUi, Protocol):
+    """What the trace page uses of its workspace."""
 
 
 class TracePage(FactsPage):
@@ -43,19 +52,23 @@ class TracePage(FactsPage):
     as ``db:5432``. A URL needs no source.
     """
 
-    ui: ShellUi
+    ui: TraceUi
     TITLE = "trace"
     NEEDS = _NEEDS | {Kind.CONTAINER}
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
         self._test = TaskSlot()
+        self._fixing = TaskSlot()
+        self._fix_result: FixResult | None = None
+        """The result of the fix after which the trace was repeated."""
         self._report: TraceReport | None = None
         self._problem = ""
         self._asking = False
         """Whether the trace is waiting for permission to start helper containers."""
         self._acts |= {
             "trace-again": self._start_trace,
+            "trace-fix": self._fix,
             "trace-shell": self._open_shell,
             "trace-reverse": self._reverse,
         }
@@ -75,12 +88,12 @@ class TracePage(FactsPage):
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
         if self._report is None and not self._problem and not self._test.running:
-            self._start_trace()
+            self._start_trace(self._fix_result)
 
-    def _start_trace(self) -> None:
+    def _start_trace(self, after: FixResult | None = None) -> None:
         """Starts the connectivity test, unless the cluster's data is still loading."""
         self.close()
-        self._report, self._problem, self._asking = None, "", False
+        self._report, self._problem, self._asking, self._fix_result = None, "", False, after
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
             self._test.replace(self.ui.start_task(self._run(), "trace"))
@@ -124,8 +137,16 @@ class TracePage(FactsPage):
         self.call_later(self._show)
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        if self._fix_result is None:
+            return self._trace_rows(ctx, width)
+        gap = (BLANK,) if self._report is not None else ()
+        return (*result_lines(self._fix_result, ctx, width, _MAX_OUTPUT), *gap, *self._trace_rows(ctx, width))
+
+    def _trace_rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         if self._report is not None:
-            return trace_lines(self._report, ctx, width)
+            return trace_lines(
+                self._report, ctx, width, "" if self.ui.session.readonly else self.ui.keymap.key("trace.fix")
+            )
         if self._problem:
             return (BLANK, ((f"{sym('fail')} {self._problem}", "err"),))
         if self._asking:
@@ -154,6 +175,33 @@ class TracePage(FactsPage):
         names = [name_of(ctx.snapshot, key) for key in self.location.scope[-1:]]
         target = shown(self.location.argument).partition("?")[0].rpartition("://")[2].strip("/").replace("/", "-")
         return f"{'-'.join(('trace', *names, target))}.txt"
+
+    def _fix(self) -> None:
+        """Offers to run the fix of the report on screen, and repeats the trace afterwards."""
+        from tui.screens.change.fix import FixOffer
+
+        report, ends = self._report, (self.location.scope, self.location.argument)
+        fault = fixable(report) if report is not None else None
+        if self._fixing.running:
+            self.ui.hint("a fix is already in progress")
+            return
+        if report is None or fault is None:
+            self.ui.hint("there is no result yet" if self._test.running else "nothing to fix")
+            return
+
+        def is_shown() -> bool:
+            place = self.ui.nav.location
+            return (place.view, place.scope, place.argument) == ("trace", *ends)
+
+        def on_changed(result: FixResult | None) -> bool:
+            if is_shown():
+                self._start_trace(result)
+            elif self._report is report:
+                self._report = None  # so that the trace is repeated on return
+            return is_shown()
+
+        offer = FixOffer(self.ui, fault, report.at, lambda: self._report is report and is_shown(), on_changed)
+        self._fixing.replace(self.ui.start_task(offer.run(), "fix"))
 
     def _open_shell(self) -> None:
         """Opens a shell on the node where the connectivity trace says that a fix is needed."""

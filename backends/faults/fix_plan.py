@@ -1,0 +1,194 @@
+"""Decides how the fix of a network fault can be run, and says what is known of its effect."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from dataclasses import dataclass, replace
+
+from backends.change.cli.words import separate_commands
+from backends.change.line import parse_line
+from backends.change.predict.quorum import is_manager, is_reachable, votes
+from backends.change.request import Request, RequestSequence, render
+from backends.faults.fault import NetworkFault
+from backends.model import Key, Snapshot
+from backends.state.relations import relations
+from backends.state.wording import listing, plural
+
+#: Words that stand for a value that only the user knows.
+_PLACEHOLDER = re.compile(
+    r"(?<![^\s=:,])(?:ADDRESS|ANOTHER|CONTAINER|DOMAIN|HOST|IMAGE|INTERFACE|MANAGER|NAME|NETWORK|NODE|PORT|SERVICE"
+    r"|SUBNET|TOKEN)(?![^\s:,])"
+)
+_SHOWS = re.compile(
+    r"docker (?:(?:service|container|network|node) )?(?:logs|inspect|ps|ls)\b|journalctl |systemctl status |ss "
+    r"|(?:ip|bridge|tc)(?: -\w+)* \w+(?:$| (?:show|get|list)\b)|ip6?tables[\w-]*(?: -t \w+)? -[SL]\b|nft list "
+    r"|ufw status|firewall-cmd (?:--\w+=\S+ )?--list-|conntrack -[LS]\b"
+)
+_RESTARTS_ENGINE = re.compile(r"systemctl (?:restart|stop) (?:docker|containerd)\b|service docker (?:restart|stop)\b")
+_UNTIL_REBOOT = "It lasts until the node reboots."
+#: What is known of a command, by its start. The first match counts.
+_EFFECTS = (
+    (r"(?:ip6?|eb|arp)tables[\w-]* .*-D |nft delete ", "Deletes a firewall rule from the kernel. Saved rules stay."),
+    (r"(?:ip6?|eb|arp)tables|nft ", "Changes the firewall rules in the kernel. Saved rules stay."),
+    (r"ufw ", "Changes ufw's rules, now and after a reboot."),
+    (r"firewall-cmd --reload", "Reloads firewalld, which discards the rules that are not permanent."),
+    (r"firewall-cmd .*--permanent", "Changes firewalld's permanent configuration."),
+    (r"firewall-cmd ", "Changes firewalld's runtime configuration."),
+    (r"sysctl ", f"Sets a kernel parameter. {_UNTIL_REBOOT}"),
+    (r"modprobe ", f"Loads a kernel module. {_UNTIL_REBOOT}"),
+    (r"ip link set .* mtu ", f"Changes an interface's MTU, which may take it down for a moment. {_UNTIL_REBOOT}"),
+    (r"(?:ip(?: -6)? link|bridge link|ethtool) ", f"Changes an interface. {_UNTIL_REBOOT}"),
+    (r"ip(?: -6)? (?:route|rule) ", f"Changes the routing, for other connections too. {_UNTIL_REBOOT}"),
+    (r"ip(?: -6)? neigh |bridge fdb ", "Changes the kernel's record of where an address is."),
+    (r"tc ", f"Changes an interface's traffic control. {_UNTIL_REBOOT}"),
+    (r"docker exec ", "Runs in the container. The change is lost when the container is replaced."),
+    (r"docker unpause |(?:docker |p)?kill .*CONT", "Lets stopped processes continue."),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class DockerFix:
+    """A fix that is one or more docker commands that dnet-tui can plan and send itself."""
+
+    request: Request
+
+
+@dataclass(frozen=True, slots=True)
+class IncompleteFix:
+    """A docker command that the user has to complete."""
+
+    line: str
+    placeholders: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class LogFix:
+    """A fix that only says to read the log of a service or container."""
+
+    key: Key
+
+
+@dataclass(frozen=True, slots=True)
+class ShellFix:
+    """A fix that runs as root in a shell on a node."""
+
+    command: str
+    node_id: str
+    node: str
+    effects: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    only_shows: bool = False
+    stops_engine: bool = False
+    continues_after_stop: bool = False
+    """Whether more commands follow the one that stops the engine."""
+    loses_quorum: bool = False
+
+
+def plan_fix(fault: NetworkFault, snapshot: Snapshot) -> DockerFix | IncompleteFix | LogFix | ShellFix | str:
+    """Returns how to run the fix of ``fault``, or the reason why dnet-tui cannot run it."""
+    if not fault.fix:
+        return "there is no command that fixes this"
+    try:
+        commands = _commands(fault.fix)
+    except ValueError:
+        return "the fix is not a complete shell command"
+    is_docker = all(one.startswith("docker ") for one in commands)
+    node_id = _node_id(snapshot, fault.fix_on) if fault.fix_on else snapshot.node_id
+    if node_id is None:
+        return f"the fix is for {fault.fix_on}, not for one known node: copy it, and run it there"
+    node = relations(snapshot).node_names.get(node_id, "this machine")
+    request = _request(fault.fix, node_id if fault.fix_on else "", snapshot) if is_docker else None
+    if placeholders := _placeholders(commands, snapshot):
+        if is_docker and len(commands) == 1 and (request is not None or not fault.fix_on):
+            return IncompleteFix(render(request) if request and request.node else fault.fix, placeholders)
+        return f"the fix needs a value for {listing(placeholders)}: copy it, and complete it"
+    if request is not None:
+        return DockerFix(request)
+    if len(commands) == 1 and (key := _logged(commands[0], node_id, snapshot)):
+        return LogFix(key)
+    if not fault.fix_on and not is_docker:
+        return "the fix does not say on which node it belongs: copy it, and run it there"
+    return _shell_fix(ShellFix(fault.fix, node_id, node), commands, snapshot)
+
+
+def _commands(text: str) -> list[str]:
+    """Splits a shell line into its commands, for describing them. Raises ``ValueError``.
+
+    The ``nsenter`` in front of a command is left out. An argument with spaces, such as a comment, becomes ``…``.
+    """
+    lexer = shlex.shlex(re.sub(r"\$\([^()]*\)", "…", text), posix=True, punctuation_chars=";&|<>")
+    lexer.whitespace_split, lexer.commenters = True, ""
+    words = " ".join("…" if re.search(r"\s", word) else word for word in lexer)
+    parts = re.split(r" (?:;|&&|\|\|?) ", words)
+    return [re.sub(r"^nsenter (?:--net=\S+|-t \S+ -n) ", "", part) for part in parts]
+
+
+def _node_id(snapshot: Snapshot, name: str) -> str | None:
+    if not snapshot.nodes:
+        return snapshot.node_id
+    return next((id for id, known in relations(snapshot).node_names.items() if known == name), None)
+
+
+def _placeholders(commands: list[str], snapshot: Snapshot) -> tuple[str, ...]:
+    names = {
+        one.name for group in (snapshot.services, snapshot.networks, snapshot.containers) for one in group.values()
+    }
+    found = (word for command in commands for word in _PLACEHOLDER.findall(command))
+    return tuple(dict.fromkeys(word for word in found if word not in names))
+
+
+def _request(text: str, node_id: str, snapshot: Snapshot) -> Request | None:
+    """Returns the docker commands in ``text`` as one request, if dnet-tui knows them all."""
+    lines = separate_commands(text)
+    parsed = [parse_line(line) for line in lines] if isinstance(lines, tuple) else []
+    requests = [one for one in parsed if isinstance(one, Request)]
+    if not requests or len(requests) < len(parsed):
+        return None
+    if node_id in snapshot.nodes:
+        name = snapshot.node_name(node_id)
+        node = name if relations(snapshot).node_names[node_id] == name else node_id
+        is_for_manager = ("docker service ", "docker node ")
+        requests = [one if render(one).startswith(is_for_manager) else replace(one, node=node) for one in requests]
+    return requests[0] if len(requests) == 1 else RequestSequence(parts=tuple(requests))
+
+
+def _logged(command: str, node_id: str, snapshot: Snapshot) -> Key | None:
+    name = command.rpartition(" ")[2]
+    if command.startswith("docker service logs "):
+        return next((one.key for one in snapshot.services.values() if one.name == name), None)
+    on_node = (one for one in snapshot.containers.values() if one.node_id == node_id)
+    keys = (one.key for one in on_node if name in (one.name, one.id[:12]))
+    return next(keys, None) if command.startswith("docker logs ") else None
+
+
+def _shell_fix(fix: ShellFix, commands: list[str], snapshot: Snapshot) -> ShellFix:
+    if all(_SHOWS.match(one) and ">" not in one for one in commands):
+        return replace(fix, effects=("Only shows information. It changes nothing.",), only_shows=True)
+    stops = [index for index, one in enumerate(commands) if _RESTARTS_ENGINE.match(one)]
+    effects = (_effect(one) for index, one in enumerate(commands) if index not in stops and not _SHOWS.match(one))
+    fix = replace(fix, effects=tuple(dict.fromkeys(effects)))
+    if not stops:
+        return fix
+    tasks = sum(task.state == "running" for task in relations(snapshot).tasks_on(fix.node_id))
+    running = f"{plural(tasks, 'task')}, which Swarm replaces, and " if tasks else ""
+    warnings = [
+        f"Restarts the engine of {fix.node}. That stops {running}the standalone containers there. Those without a"
+        " restart policy stay stopped.",
+        f"dnet-tui loses its connection to the engine of {fix.node} until it is back.",
+    ]
+    node, managers = snapshot.nodes.get(fix.node_id), votes(snapshot)
+    loses_quorum = node is not None and is_manager(node) and is_reachable(node) and managers.fault_tolerance < 1
+    if loses_quorum:
+        warnings.append("The swarm has no quorum meanwhile: nothing can be changed or rescheduled.")
+    if node is not None and is_manager(node) and snapshot.swarm is not None and snapshot.swarm.autolock:
+        warnings.append("Autolock is on: the manager stays locked until you enter the unlock key.")
+    continues = stops[0] < len(commands) - 1
+    return replace(
+        fix, warnings=tuple(warnings), stops_engine=True, continues_after_stop=continues, loses_quorum=loses_quorum
+    )
+
+
+def _effect(command: str) -> str:
+    known = (text for pattern, text in _EFFECTS if re.match(pattern, command))
+    return next(known, f"dnet-tui cannot predict the effect of {command.partition(' ')[0]}.")

@@ -1,0 +1,127 @@
+"""Runs the fix of a network fault as root on its node, and records it in the journal."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import getpass
+import time
+from dataclasses import dataclass
+from uuid import uuid4
+
+from backends.change.run.changer import Changer
+from backends.change.run.journal import NODE_COMMAND, ChangeStatus, JournalEntry, cluster_ids
+from backends.cluster_api import Cluster
+from backends.errors import BackendError
+from backends.faults.fix_plan import ShellFix
+from backends.probe.probes import PrivilegeMethod
+from backends.quoting import command_line
+from backends.redaction import redacted_text
+
+#: Seconds that a fix may take. Restarting an engine waits for its containers to stop.
+TIME_LIMIT = 120.0
+#: Bytes that are kept from the end of the output, and characters of those that go into the journal.
+_MAX_OUTPUT, _MAX_JOURNALED = 16_000, 1000
+#: Seconds for a restarted engine to respond again.
+_ENGINE_TIME = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class FixResult:
+    fix: ShellFix
+    code: int | None
+    """The exit code; ``None`` if it is not known."""
+    output: str = ""
+    problem: str = ""
+    """Why the exit code is not known."""
+    started: bool = True
+
+    @property
+    def summary(self) -> str:
+        what = "command" if self.fix.only_shows else "fix"
+        if not self.started:
+            return f"The {what} was not run on {self.fix.node}: {self.problem}."
+        if self.code is None:
+            return f"The outcome of the {what} on {self.fix.node} is unknown: {self.problem}."
+        return f"The {what} {'failed' if self.code else 'ran'} on {self.fix.node}: exit code {self.code}."
+
+
+def capabilities(fix: ShellFix) -> tuple[str, ...]:
+    """Returns the capabilities that a helper container needs for ``fix``, in addition to those of the probe."""
+    return ("SYS_MODULE",) if fix.command.startswith("modprobe ") else ()
+
+
+def entry_for(changer: Changer, fix: ShellFix) -> JournalEntry:
+    swarm, engine = cluster_ids(changer.cluster.snapshot)
+    user = ""
+    with contextlib.suppress(KeyError, OSError):  # the user ID has no name
+        user = getpass.getuser()
+    return JournalEntry(
+        changer.now(),
+        changer.context,
+        f"{NODE_COMMAND}{fix.node}: {redacted_text(fix.command)}",
+        ChangeStatus.SENT.value,
+        id=uuid4().hex[:12],
+        told=(*fix.effects, *fix.warnings),
+        swarm=swarm,
+        engine=engine,
+        node=fix.node_id,
+        user=user,
+        nodes=(fix.node,),
+    )
+
+
+async def run_fix(changer: Changer, fix: ShellFix, method: PrivilegeMethod) -> FixResult:
+    """Runs ``fix`` once, with root obtained by ``method``.
+
+    Raises ``ReadOnly``, or ``OSError`` if the journal cannot be written. Nothing has run in both cases.
+    """
+    changer.require_writable()
+    entry, started = entry_for(changer, fix), time.monotonic()
+    await changer.journal.record_start(entry)
+    result = await _execute(changer.cluster, fix, method)
+    status = ChangeStatus.DONE if result.code == 0 else ChangeStatus.REFUSED
+    if result.started and result.code is None:
+        status = ChangeStatus.UNKNOWN
+    detail = f"{result.summary}\n{result.output[-_MAX_JOURNALED:]}".strip()
+    with contextlib.suppress(OSError):  # the first entry stays, without an outcome
+        changer.journal.append(entry.ended(status, detail, time.monotonic() - started))
+    return result
+
+
+async def _execute(cluster: Cluster, fix: ShellFix, method: PrivilegeMethod) -> FixResult:
+    # The script goes to standard input, so that the user's login shell does not parse it.
+    run = command_line("exec sh -c", fix.command)
+    script = f'PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"; export PATH; cd /; {run} </dev/null 2>&1\n'
+    output, code, problem, started = b"", None, "", False
+    try:
+        async with (
+            asyncio.timeout(TIME_LIMIT),
+            cluster.inside.root_shell(fix.node_id, method, capabilities(fix)) as shell,
+        ):
+            started = True
+            await shell.write(script.encode())
+            while chunk := await shell.read():
+                output = (output + chunk)[-_MAX_OUTPUT:]
+            code = await shell.wait()
+    except TimeoutError:
+        problem = f"no end within {TIME_LIMIT:g} s" + (", and it may still be running" if started else "")
+    except BackendError as error:
+        problem = str(error).rstrip(".")
+    if code is not None and (code < 0 or (fix.stops_engine and code in (137, 143))):
+        code, problem = None, "its connection ended before it did"
+    return FixResult(fix, code, redacted_text(output.decode("utf-8", "replace")).strip(), problem, started)
+
+
+async def engine_is_back(cluster: Cluster, node_id: str) -> None:
+    """Waits, for a limited time, until a restarted engine responds and is an active member of its swarm again."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(_ENGINE_TIME):
+            while True:
+                await asyncio.sleep(2)
+                with contextlib.suppress(BackendError):
+                    await (await cluster.engine_at(node_id)).info()
+                    node = cluster.snapshot.nodes.get(node_id)
+                    if node is None or (node.state == "ready" and not cluster.snapshot.manager_problem):
+                        return
+                cluster.retry()

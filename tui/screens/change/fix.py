@@ -1,0 +1,189 @@
+"""Takes the fix that a trace or the doctor suggests from its plan to its result."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from backends.change.run.journal import ChangeStatus
+from backends.errors import BackendError
+from backends.faults.fault import NetworkFault
+from backends.faults.fix_plan import DockerFix, IncompleteFix, LogFix, ShellFix, plan_fix
+from backends.faults.fix_run import FixResult, capabilities, engine_is_back, entry_for, run_fix
+from backends.probe.helper import CAPABILITIES
+from backends.probe.probes import PrivilegeMethod
+from backends.redaction import redacted_text
+from backends.state.wording import listing, plural
+from tui.details.fix import result_lines
+from tui.details.sheet import Sheet
+from tui.locations import Location
+from tui.render import RenderContext
+from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.change.protocol import ChangeUi
+from tui.screens.confirm import ConfirmDialog
+from tui.screens.dialog import Button, Dialog
+from tui.screens.helper_consent import prepare_node_access
+from tui.text.span import BLANK, Line
+from tui.text.symbols import sym
+
+#: Seconds after which the plan points out that its report is old.
+_OLD = 120.0
+_LABEL = 10
+
+
+@dataclass(frozen=True, slots=True)
+class FixOffer:
+    """The fix of ``fault``, from a report that was made at the time ``found_at``."""
+
+    ui: ChangeUi
+    fault: NetworkFault
+    found_at: float
+    is_current: Callable[[], bool]
+    """Whether that report is still on screen."""
+    on_changed: Callable[[FixResult | None], bool]
+    """Called when the fix may have changed something; a docker command has no result. Returns whether it is shown."""
+
+    async def run(self) -> None:
+        ui = self.ui
+        match plan_fix(self.fault, ui.cluster.snapshot):
+            case str(reason):
+                ui.show_toast(f"Nothing was run: {reason}.", "warn")
+            case LogFix(key):
+                ui.go(Location("logs", (key,)))
+            case IncompleteFix(line, placeholders):
+                ui.edit_command(line, refused=f"Replace {listing(placeholders)} first.")
+            case DockerFix(request):
+                ui.change_flow.request(request, (), on=ChangeCallbacks(ended=self._ended), always_ask=True)
+            case ShellFix() as fix:
+                try:
+                    await self._in_shell(fix)
+                except (BackendError, OSError) as error:
+                    ui.show_toast(f"{str(error).rstrip('.')}. Nothing was run.")
+
+    def _ended(self) -> None:
+        self.on_changed(None)
+
+    async def _in_shell(self, fix: ShellFix) -> None:
+        ui, changer = self.ui, self.ui.change_flow.changer
+        changer.require_writable()
+        ui.hint(f"connecting to {fix.node}")
+        goes_ahead = await prepare_node_access(ui, (fix.node_id,))
+        accesses = await ui.cluster.inside.check_access((fix.node_id,)) if goes_ahead else ()
+        ui.hint("")
+        if not accesses or not self.is_current():
+            ui.hint("cancelled, nothing was run")
+            return
+        method = accesses[0].method
+        if method is None:
+            ui.show_toast(f"Nothing was run: dnet-tui has no root access on {fix.node}: {accesses[0].reason}")
+            return
+        if not await ui.prompts.confirmed(lambda answer: FixDialog(self, fix, method, answer)):
+            with contextlib.suppress(OSError):  # nothing was run
+                changer.journal.append(entry_for(changer, fix).ended(ChangeStatus.CANCELLED))
+            ui.hint("cancelled, nothing was run")
+            return
+        ui.hint(f"running on {fix.node}")
+        with ui.change_flow.in_flight(f"Fix on {fix.node}"):
+            result = await run_fix(changer, fix, method)
+        if result.started and fix.stops_engine and not result.code:
+            ui.hint(f"waiting for the engine of {fix.node}")
+            await engine_is_back(ui.cluster, fix.node_id)
+        ui.hint("")
+        if fix.only_shows or not result.started or not self.on_changed(result):
+            ui.prompts.offer(FixResultDialog(ui, result))
+
+
+class FixDialog(ConfirmDialog):
+    """The plan of a fix: its command, its node, how it gets root there, and its effect."""
+
+    status = "not run yet"
+    confirm_label = "run"
+
+    def __init__(self, offer: FixOffer, fix: ShellFix, method: PrivilegeMethod, answer: Callable[[bool], None]) -> None:
+        ui = offer.ui
+        is_typed = fix.loses_quorum or (ui.session.mark == "production" and not fix.only_shows)
+        status = ui.cluster.nodes.access_status(fix.node_id) if ui.cluster.nodes is not None else None
+        self._is_linked = status is not None and status.relay is not None
+        self._in_container = self._is_linked or method is PrivilegeMethod.HELPER
+        self._obstacle = ""
+        if ui.session.demo:
+            self._obstacle = "The demo's nodes are simulated, and cannot run this command."
+        elif self._in_container and fix.continues_after_stop:
+            self._obstacle = "The helper container would stop with the engine, halfway through. Run this in a login."
+        super().__init__(ui, answer, fix.node if is_typed and not self._obstacle else None)
+        self._offer, self._fix, self._method = offer, fix, method
+        if fix.loses_quorum:
+            self.tone, self.reason = "err", "NO QUORUM"
+
+    def title(self) -> str:
+        return f"Run the {'command' if self._fix.only_shows else 'fix'} on {self._fix.node}?"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        sheet, fix, fault = Sheet(ctx, cells, label=_LABEL), self._fix, self._offer.fault
+        sheet.rows.append(BLANK)
+        sheet.verbatim(redacted_text(fix.command), "accent")
+        sheet.gap()
+        sheet.fact("node", (fix.node, "strong bold"))
+        sheet.fact("as root", self._root())
+        sheet.facts("effect", fix.effects)
+        sheet.fact("reason", fault.message, (f"  {fault.cause.value}", "muted"))
+        warnings = list(fix.warnings)
+        if fix.stops_engine and self._in_container:
+            warnings.append("The helper container stops with the engine, so the exit code may stay unknown.")
+        if self._is_linked and capabilities(fix):
+            warnings.append("The Swarm link's helper container may not load kernel modules, so this may fail.")
+        if (age := time.time() - self._offer.found_at) > _OLD:
+            warnings.append(f"This was found {plural(int(age // 60), 'minute')} ago. The node may have changed since.")
+        sheet.gap()
+        for text in filter(None, (*warnings, self._obstacle)):
+            sheet.text((f"{sym('look')} {text}", "warn"), hang=2)
+        return sheet.lines
+
+    def _root(self) -> str:
+        enters = "a helper container that enters the host's namespaces and can change its files"
+        if self._is_linked:
+            return f"over the Swarm link, in {enters}"
+        if self._method is PrivilegeMethod.HELPER:
+            return f"in {enters}; it has {', '.join((*CAPABILITIES, *capabilities(self._fix)))}"
+        return "with sudo -n" if self._method is PrivilegeMethod.SUDO else "the login user is root"
+
+    def button_label(self) -> str:
+        return f"Run on {self._fix.node}"
+
+    def buttons(self) -> Sequence[Button]:
+        return (Button("Close", "cancel"),) if self._obstacle else super().buttons()
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("esc", "cancel"), ("enter", "confirm") if self.typing else ("c", "copy command"), ("↑↓", "scroll"))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if self.typing or key != "c":
+            return super().press(key, character)
+        self._ui.copy(self._fix.command, "the command")
+        return True
+
+
+class FixResultDialog(Dialog):
+    """Shows the exit code and the output of a fix."""
+
+    docked = False
+
+    def __init__(self, ui: ChangeUi, result: FixResult) -> None:
+        self._ui, self._result = ui, result
+
+    def title(self) -> str:
+        return f"Result on {self._result.fix.node}"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        return (BLANK, *result_lines(self._result, ctx, cells))
+
+    def buttons(self) -> Sequence[Button]:
+        return (Button("Close", "cancel"),)
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("esc", "close"), ("↑↓", "scroll"))
+
+    def on_button(self, act: str) -> None:
+        self._ui.close_dialog(self)
