@@ -65,11 +65,13 @@ def fixable(report: TraceReport) -> NetworkFault | None:
 
 
 def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport, key: str) -> None:
-    if fault.fix:
-        on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
-        run = line("  ", (key, "strong bold"), (" run", "muted")) if key else line()
-        hints = line("   ", sheet.ctx.key_hint("c", "copy"), run) if fault is fixable(report) else line()
-        sheet.fact("fix", (fault.fix, "accent"), on, hints)
+    if not fault.fix:
+        return
+    fix = line((fault.fix, "accent"), line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line())
+    run = line("  ", (key, "strong bold"), (" run", "muted")) if key else line()
+    hints = line(sheet.ctx.key_hint("c", "copy"), run) if fault is fixable(report) else line()
+    fits = _LABEL + line_width(fix) + 3 + line_width(hints) <= sheet.cells
+    sheet.facts("fix", (spaced(fix, hints),) if fits else (fix, hints))
 
 
 def _drawing(path: TracedPath, cells: int) -> list[Line]:
