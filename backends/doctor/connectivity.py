@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+from itertools import islice
 
 from backends.doctor.measure import Measurements, balancer_address
 from backends.faults import between, peers
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
 from backends.model import Network
-from backends.quoting import command_line
 from backends.state.wording import listing
-from backends.swarm_ports import ESP, GOSSIP_TCP, GOSSIP_UDP
+from backends.swarm_ports import ESP, GOSSIP_TCP, GOSSIP_UDP, PortCheck
 
 #: Source node and target node.
 Pair = tuple[str, str]
@@ -33,14 +34,54 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
     cut = {
         pair for pair, ports in lost.items() if len(ports) == sum(check[:2] == pair for check in measured.port_checks)
     }
-    for source, target, _ in grouped(cut, pairs):
-        yield _unreachable_fault(view, measured, source, target)
+    for source, target, within in grouped(cut, pairs):
+        failed = {(*pair, port): result for pair in within for port, result in lost[pair].items()}
+        yield from _with_rules(view, _unreachable_fault(view, measured, source, target), failed)
     for port in dict.fromkeys(port for ports in lost.values() for port in ports):
         closed = {pair for pair, ports in lost.items() if port in ports and pair not in cut}
         for source, target, within in grouped(closed, pairs):
             if port != GOSSIP_UDP or not all(GOSSIP_TCP in lost[pair] for pair in within):
-                yield _blocked_port_fault(view, port, source, target, [lost[pair] for pair in within])
+                fault = _blocked_port_fault(view, port, source, target, [lost[pair] for pair in within])
+                failed = {
+                    (*pair, name): result
+                    for pair in within
+                    for name, result in lost[pair].items()
+                    if between.blocked_cause(name) is fault.cause
+                }
+                yield from _with_rules(view, fault, failed)
     yield from _overlay_faults(view, measured, {frozenset(pair) for pair in lost})
+
+
+def _with_rules(
+    view: NetworkState, fault: NetworkFault, failed: Mapping[PortCheck, str], size: int = 60
+) -> Iterator[NetworkFault]:
+    """Adds the firewall rule that explains the ``failed`` checks, at their senders or their receivers, and its fix.
+
+    Nodes that need different fixes get a fault each.
+    """
+    nodes = sorted({id for check in failed for id in check[:2]}, key=view.name)
+    decisions = {id: between.firewall_decision(view, id, failed, size) for id in nodes}
+    arrived = {target for (_, target, _), result in failed.items() if result == "filtered"}
+    blamed = {id: one for id, one in decisions.items() if between.is_to_blame(one, arrived=id in arrived)}
+    if not blamed:
+        unread = (line for id, one in decisions.items() if not one.rule for line in one.evidence(view.name(id)))
+        yield replace(fault, evidence=(*fault.evidence, *islice(unread, 3)))
+        return
+    if fault.cause in (FaultCause.NODE_ADDRESS, FaultCause.NODE_DOWN):
+        message = f"A firewall blocks all of Swarm's ports for {fault.location_text}."
+        fault = NetworkFault(FaultCause.FIREWALL, message, fault.where)
+    if len(blamed) == len(nodes) > 2:
+        # Commands that also admit a node's own address are the same on all nodes with the same firewall.
+        everyone = [(a, b, port) for port in dict.fromkeys(check[2] for check in failed) for a in nodes for b in nodes]
+        shared = [between.firewall_decision(view, id, everyone, size) for id in nodes]
+        if len({one.fix for one in shared}) == 1 and shared[0].fix:
+            evidence = (*fault.evidence, *shared[0].evidence("each node"))
+            yield replace(fault, fix=shared[0].fix, fix_on="each of them", evidence=evidence)
+            return
+    for id, one in blamed.items():
+        name = view.name(id)
+        where = fault.where if len(blamed) == 1 else FaultLocation(name)
+        yield replace(fault, where=where, fix=one.fix, fix_on=name, evidence=(*fault.evidence, *one.evidence(name)))
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
@@ -95,14 +136,9 @@ def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, 
     arrived = any(result == "filtered" for (_, to, _), result in measured.port_checks.items() if to == target)
     if target and not source and not arrived and view.seen_at(target):
         return peers.wrong_advertise_address(view, target, a, f"no port on {address} responds to any node")
-    fix = (
-        command_line("iptables -I INPUT -s", view.address(source), "-j", "ACCEPT")
-        if source and target and arrived
-        else ""
-    )
     evidence = ("all required swarm ports were checked", *(("its firewall drops the packets",) if arrived else ()))
     message, where = f"No packets from {a} reach {b}.", _where(view, source, target)
-    return NetworkFault(FaultCause.FIREWALL, message, where, fix, b if target else "", evidence)
+    return NetworkFault(FaultCause.FIREWALL, message, where, "", b if target else "", evidence)
 
 
 def _blocked_port_fault(
@@ -121,12 +157,11 @@ def _blocked_port_fault(
     ports = {name: result for name, result in lost[0].items() if between.blocked_cause(name) is cause}
     kinds = sorted(name.partition(" ")[2].upper() for name in ports)
     name = f"{listing(kinds)} {number}" if protocol else "ESP (IP protocol 50)"
-    arrived = "filtered" in ports.values()
     return NetworkFault(
         cause,
         f"{name} from {a} {'does not reach' if protocol or len(kinds) < 2 else 'do not reach'} {b}: {effect}.",
         _where(view, source, target),
-        between.open_ports(view, source, target, *ports, arrived=arrived),
+        "",
         b if target else "each of them",
         tuple(f"{name}: {_RESULT_LABELS.get(result, result)}" for name, result in ports.items()),
     )
@@ -154,7 +189,10 @@ def _overlay_faults(
         for source, target, _ in _grouped_undirected(bad, pairs):
             yield _no_traffic_fault(view, cause, source, target)
     for source, target, within in _grouped_undirected(large, pairs):
-        yield _mtu_fault(view, measured, source, target, within)
+        # A rule may drop by length.
+        failed = {(*path, f"{view.data_port} udp"): "lost" for a, b in within for path in ((a, b), (b, a))}
+        size = min((link.mtu for check in failed if (link := view.uplink(check[0]))), default=1500)
+        yield from _with_rules(view, _mtu_fault(view, measured, source, target, within), failed, size)
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:

@@ -82,6 +82,13 @@ class FakePortTest(FakeProgram):
                 for host, port in request["to"]
             ]
             return {"connected": connected}
+        if request["do"] == "node":
+            rules = (
+                f"-A INPUT{f' -s {source}/32' * bool(source)} -p {protocol} -m {protocol} --dport {port} -j DROP\n"
+                for source, target, protocol, port in sorted(self._net.blocked)
+                if target == self._address and protocol and port
+            )
+            return {"firewall": {"iptables": {"iptables": f"*filter\n:INPUT ACCEPT [0:0]\n{''.join(rules)}"}}}
         if request["do"] == "mark":
             for host, port, text in request["to"]:
                 if self._net.passes(self._address, host, "udp", port):

@@ -9,11 +9,13 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.faults.node import allow_command, missing_module
+from backends.faults.node import missing_module
 from backends.faults.view import NetworkState
+from backends.firewall.decide import Decision, FirewallOutcome
+from backends.firewall.peers import decide_peers
 from backends.probe import responses
 from backends.quoting import command_line
-from backends.swarm_ports import GOSSIP_PORT, split_port
+from backends.swarm_ports import GOSSIP_PORT, PortCheck, split_port
 
 #: Bytes that VXLAN adds to a packet.
 _VXLAN_OVERHEAD = 50
@@ -27,14 +29,31 @@ def blocked_cause(port: str) -> FaultCause:
     return {"udp": FaultCause.VXLAN_BLOCKED, "": FaultCause.ENCRYPTION}.get(protocol, FaultCause.FIREWALL)
 
 
+def firewall_decision(view: NetworkState, node_id: str, checks: Iterable[PortCheck], size: int = 60) -> Decision:
+    """Returns what a node's firewall does with the traffic of those ``checks`` that start or end there."""
+    if node_id not in view.nodes:
+        return Decision(FirewallOutcome.UNKNOWN)
+    checks = sorted(checks, key=lambda check: (view.address(check[0]), view.address(check[1])))
+    incoming = [(peer, port) for a, b, port in checks if b == node_id and (peer := view.address(a))]
+    outgoing = [(peer, port) for a, b, port in checks if a == node_id and (peer := view.address(b))]
+    return decide_peers(view.nodes[node_id], view.address(node_id), incoming, outgoing, size)
+
+
+def is_to_blame(decision: Decision, *, arrived: bool) -> bool:
+    """A rule that only may match is blamed if packets ``arrived`` at its node and were dropped there."""
+    is_likely = arrived and decision.outcome is FirewallOutcome.MAY_BLOCK and bool(decision.fix)
+    return is_likely or decision.outcome is FirewallOutcome.BLOCKS
+
+
 def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrived: bool = False) -> str:
-    """Returns iptables commands that open ``ports`` on node ``target``; ``""`` if its firewall seems fine.
+    """Returns the commands that open ``ports`` on node ``target``; ``""`` if no rule there is known to block them.
 
     ``source`` is the sending node, or empty for all. Set ``arrived`` if its packets reached ``target`` but were
     dropped there.
     """
-    rules = view.nodes[target].rules if target in view.nodes else ()
-    return allow_command(rules, view.address(source) if source else "", *ports, arrived=arrived)
+    sources = [source] if source else [id for id in view.snapshot.nodes if id != target]
+    decision = firewall_decision(view, target, [(id, target, port) for id in sources for port in ports])
+    return decision.fix if is_to_blame(decision, arrived=arrived) else ""
 
 
 def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, evidence: str) -> NetworkFault:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import ip_address, ip_interface
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.view import NetworkState
+from backends.firewall.fixes import delete_command
+from backends.firewall.ruleset import Chain, RuleEffect
+from backends.firewall.walk import nat_target, parse
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.relations import relations
@@ -24,6 +27,8 @@ _REQUIRED_MODULES = {
 _DOCKER_VETH = re.compile(r"veth[0-9a-f]{7}")
 #: Processes that bind published ports for Docker.
 _DOCKER_PROCESSES = frozenset({"dockerd", "docker-proxy", "rootlesskit", "com.docker.backend"})
+#: The table of Docker's nftables backend.
+_DOCKER_TABLE = "docker-bridges"
 _RULE = re.compile(r"(?P<table>\S+) \[(?P<packets>\d+):\d+\] -A (?P<chain>\S+) (?P<rest>.*)")
 
 
@@ -46,8 +51,9 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
             effect = "its containers have no outside access and their ports are unreachable"
             message, fix = f"IP forwarding is off on {name}: {effect}.", "sysctl -w net.ipv4.ip_forward=1"
             yield node_fault(FaultCause.FORWARDING_OFF, name, message, fix, "net.ipv4.ip_forward is 0")
-        yield from _lost_rules(view, node_id, node)
-        yield from _stale_ports(view, node_id, node)
+        chains = parse(node.firewall)
+        yield from _lost_rules(view, node_id, chains)
+        yield from _stale_ports(view, node_id, chains)
         yield from _taken_ports(view, node_id, node)
         for link in node.interfaces:
             # The other end has no owner while a container starts or stops.
@@ -135,47 +141,54 @@ def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool 
     return "; ".join(accept_command(port, source) for port in ports)
 
 
-def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Reports a problem if a node's iptables rules no longer jump to Docker's chains.
+def _lost_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> Iterator[NetworkFault]:
+    """Reports a problem if Docker's firewall rules are missing on a node, as after a firewall reload."""
+    if lacking := _missing_rules(view, node_id, chains):
+        name, hint = view.name(node_id), "a firewall reload can cause this"
+        message = f"Docker's firewall rules are missing on {name}: published ports and outbound traffic fail there."
+        yield node_fault(FaultCause.DOCKER_RULES_LOST, name, message, "systemctl restart docker", *lacking, hint)
 
-    This happens, for example, after a firewall reload.
-    """
-    engine = view.snapshot.engines.get(node_id) or view.snapshot.engine
-    if not node.rules or (engine is not None and engine.firewall.startswith("nftables")):
-        return
-    chains = {text for text in node.rules if " :" in text}
-    if not any(" :DOCKER" in text for text in chains) and not _publishes(view, node_id):
-        return  # this engine does not manage iptables
-    jumps = {(table, chain) for table, _, chain, rest in rules(node.rules) if "-j DOCKER" in rest}
+
+def _missing_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> list[str]:
+    node, snapshot = view.nodes[node_id], view.snapshot
+    engine = snapshot.engines.get(node_id) or (snapshot.engine if node_id in ("", snapshot.node_id) else None)
+    backend = engine.firewall if engine is not None else ""
+    # Docker's rules may be in what was not read. firewalld's own table never has them.
+    is_partial = any("table inet " not in text for text in node.firewall.unread)
+    if is_partial or any(chain.table == _DOCKER_TABLE for chain in chains):
+        return []
+    if backend.startswith("nftables"):
+        return [f"nftables has no table {_DOCKER_TABLE}"]
+    chains = [chain for chain in chains if chain.family == "ip"]
+    has_bridge = any(link.name == "docker_gwbridge" for link in node.interfaces)
+    is_expected = _publishes(view, node_id) and (bool(chains) or has_bridge)
+    if not any(chain.name.startswith("DOCKER") for chain in chains) and not is_expected:
+        return []  # this engine does not manage iptables
+    jumps = {(one.table, one.name) for one in chains if any(rule.argument.startswith("DOCKER") for rule in one.rules)}
     required = {
         ("nat", "PREROUTING"): "nat PREROUTING does not jump to DOCKER",
         ("filter", "FORWARD"): "filter FORWARD does not jump to Docker's chains",
     }
-    if lacking := [description for jump, description in required.items() if jump not in jumps]:
-        name, hint = view.name(node_id), "a firewall reload can cause this"
-        message = f"Docker's firewall rules are missing on {name}: published ports and outbound traffic fail there."
-        yield node_fault(FaultCause.DOCKER_RULES_LOST, name, message, "systemctl restart docker", *lacking, hint)
+    return [description for jump, description in required.items() if jump not in jumps]
 
 
 def _publishes(view: NetworkState, node_id: str) -> bool:
     return any(not port.node_ids or node_id in port.node_ids for port in relations(view.snapshot).ports)
 
 
-def _stale_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
+def _stale_ports(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> Iterator[NetworkFault]:
     """Finds DNAT rules that forward a published port to an IP address that no container has any more."""
+    node, name = view.nodes[node_id], view.name(node_id)
     local_addresses = {address for _, address, _ in node.held}
     local_addresses |= {address.partition("/")[0] for one in node.interfaces for address in one.addresses}
-    bridges = [one for one in node.interfaces if one.kind == "bridge"]
-    for table, packets, chain, rest in rules(node.rules):
-        to = re.search(r"--dport (\d+) .*-j DNAT --to-destination ([\d.]+)(?::(\d+))?", rest)
-        if table != "nat" or to is None or to[2] in local_addresses or not node.held:
-            continue
-        if not any(_within(to[2], address) for one in bridges for address in one.addresses):
-            continue  # not a container address
-        name = view.name(node_id)
-        message = f"{name} still forwards port {to[1]} to {to[2]}, which no longer belongs to any container."
-        evidence = (f"{packets} packets matched the rule", command_line("iptables -t nat -S", chain))
-        yield node_fault(FaultCause.STALE_PORT_RULE, name, message, delete_rule(table, chain, rest), *evidence)
+    subnets = [address for one in node.interfaces if one.kind == "bridge" for address in one.addresses]
+    for chain, rule in ((one, rule) for one in chains for rule in one.rules if rule.effect is RuleEffect.DNAT):
+        to, ports = nat_target(rule)[0], rule.values("dport")
+        if ports and node.held and to not in local_addresses and any(_within(to, subnet) for subnet in subnets):
+            message = f"{name} still forwards port {ports[0]} to {to}, which no longer belongs to any container."
+            counted = () if rule.packets is None else (f"{rule.packets} packets matched the rule",)
+            fix = delete_command(chain, rule)
+            yield node_fault(FaultCause.STALE_PORT_RULE, name, message, fix, *counted, chain.describe(rule))
 
 
 def _within(address: str, subnet: str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from backends.quoting import command_line
+from backends.swarm_ports import split_port
 
 
 class Opening(NamedTuple):
@@ -27,6 +28,12 @@ class Opening(NamedTuple):
         return "ipv6-icmp" if self.protocol == "icmp" and self.is_ipv6 else self.protocol
 
 
+def swarm_opening(name: str, source: str = "", destination: str = "") -> Opening:
+    """``name`` is that of a swarm port, such as ``7946 tcp`` or ``ESP``."""
+    port, protocol = split_port(name)
+    return Opening(protocol or "esp", source, destination, port)
+
+
 def _given(*pairs: tuple[str, str | int]) -> list[str]:
     """Returns the words of those (keywords, value) pairs that have a value."""
     return [word for keywords, value in pairs if value for word in (*keywords.split(), str(value))]
@@ -34,7 +41,7 @@ def _given(*pairs: tuple[str, str | int]) -> list[str]:
 
 def iptables_rule(opening: Opening) -> list[str]:
     if opening.protocol == "established":
-        return "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT".split()
+        return ["-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED", "-j", "ACCEPT"]
     protocol = "" if opening.protocol == "arp" else opening.ip_protocol
     addresses = _given(("-p", protocol), ("-s", opening.source), ("-d", opening.destination))
     return [*addresses, *_given(("--sport", opening.source_port), ("--dport", opening.port)), "-j", "ACCEPT"]
@@ -43,7 +50,7 @@ def iptables_rule(opening: Opening) -> list[str]:
 def nft_rule(opening: Opening) -> list[str]:
     protocol, family = opening.ip_protocol, "ip6" if opening.is_ipv6 else "ip"
     if protocol == "established":
-        return "ct state established,related accept".split()
+        return ["ct", "state", "established,related", "accept"]
     if protocol == "arp":
         return [*_given(("arp saddr ip", opening.source), ("arp daddr ip", opening.destination)), "accept"]
     addresses = _given((f"{family} saddr", opening.source), (f"{family} daddr", opening.destination))
@@ -73,3 +80,15 @@ def rich_rule(opening: Opening, *, first: bool = False) -> str:
 def firewall_cmd(*options: str) -> list[str]:
     """Returns the commands that change firewalld now and permanently. A reload would discard its runtime rules."""
     return [command_line("firewall-cmd", *options), command_line("firewall-cmd --permanent", *options)]
+
+
+def admit(manager: str, opening: Opening) -> list[str]:
+    """Returns the commands that admit incoming traffic on a machine whose rules could not be read.
+
+    ``manager`` is ``ufw``, ``firewalld`` or empty.
+    """
+    if manager == "firewalld":
+        return firewall_cmd(rich_rule(opening))
+    if manager == "ufw":
+        return [ufw_allow(opening)]
+    return [command_line("ip6tables -I INPUT" if opening.is_ipv6 else "iptables -I INPUT", *iptables_rule(opening))]

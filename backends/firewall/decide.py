@@ -7,17 +7,16 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from backends.firewall.fixes import remedy
-from backends.firewall.owners import DOCKER, FIREWALLD
-from backends.firewall.packet import Packet, Traversal
-from backends.firewall.ruleset import Chain, RuleEffect, FirewallRule
+from backends.firewall.owners import DOCKER, FIREWALLD, owner_of
+from backends.firewall.packet import FirewallPacket
+from backends.firewall.ruleset import Chain, FirewallRule, RuleEffect
 from backends.firewall.walk import PacketWalk, RuleHit, counter_rises, parse
 from backends.probe import responses
 
 _ACTIONS = {RuleEffect.DROP: "drops", RuleEffect.REJECT: "rejects"}
-_WAY_BACK = {Traversal.INPUT: Traversal.OUTPUT, Traversal.OUTPUT: Traversal.INPUT}
 
 
-class Outcome(StrEnum):
+class FirewallOutcome(StrEnum):
     """What a firewall does with a packet."""
 
     BLOCKS = "blocks"
@@ -31,7 +30,7 @@ class Outcome(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    outcome: Outcome
+    outcome: FirewallOutcome
     action: str = ""
     """``drops`` or ``rejects``; in ``rewrite``, ``rewrites``."""
     owner: str = ""
@@ -52,13 +51,22 @@ class Decision:
     rewrite: Decision | None = None
     """The NAT rule that applied. Its fix removes it."""
 
+    def evidence(self, node: str) -> tuple[str, ...]:
+        """Returns the rule and the note as lines for a report on the node named ``node``."""
+        verb = self.action if self.outcome is FirewallOutcome.BLOCKS else f"may {self.action.removesuffix('s')}"
+        if not self.rule:
+            return (f"on {node}, {self.note}",) if self.note else ()
+        return (f"{self.owner} on {node} {verb} it in {self.rule}", *filter(None, [self.note]))
 
-def decide(rules: responses.Rules, packet: Packet, before: responses.Rules | None = None) -> Decision:
+
+def decide(rules: responses.Rules, packet: FirewallPacket, before: responses.Rules | None = None) -> Decision:
     """Walks ``packet`` through ``rules``. ``before`` holds the same rules, read before the packet was sent."""
     return decide_all(rules, [packet], before)
 
 
-def decide_all(rules: responses.Rules, packets: Sequence[Packet], before: responses.Rules | None = None) -> Decision:
+def decide_all(
+    rules: responses.Rules, packets: Sequence[FirewallPacket], before: responses.Rules | None = None
+) -> Decision:
     """Returns the decision for the first of ``packets`` that is blocked, with a fix for all of them."""
     chains = parse(rules)
     rises = counter_rises(chains, parse(before)) if before is not None else {}
@@ -68,42 +76,33 @@ def decide_all(rules: responses.Rules, packets: Sequence[Packet], before: respon
     unread = [*rules.unread, *["the rest of a very long chain"] * any(not walk.is_complete for walk in walks)]
     if blocked:
         hits = [hit for walk in blocked for hit in (*walk.drops, *_reply_drops(chains, walk.packet)) if hit.is_certain]
-        decision = _decision(Outcome.BLOCKS, hits, rules, rises)
+        decision = _decision(FirewallOutcome.BLOCKS, hits, rules, rises)
     elif doubtful:
-        decision = _decision(Outcome.MAY_BLOCK, doubtful[:1], rules, rises)
+        decision = _decision(FirewallOutcome.MAY_BLOCK, [min(doubtful, key=_is_dockers)], rules, rises)
     elif unread:
-        decision = Decision(Outcome.UNKNOWN, note=f"not read: {'; '.join(unread)}")
+        decision = Decision(FirewallOutcome.UNKNOWN, note=f"not read: {'; '.join(unread)}")
     else:
-        decision = Decision(Outcome.ACCEPTS)
+        decision = Decision(FirewallOutcome.ACCEPTS)
     for hit in walks[0].translations[:1] if walks else ():
         last = walks[0].packet
         rewritten = None if hit.rule.effect is RuleEffect.SNAT else (last.destination, last.port)
-        return replace(decision, rewritten=rewritten, rewrite=_decision(Outcome.ACCEPTS, [hit], rules, rises))
+        return replace(decision, rewritten=rewritten, rewrite=_decision(FirewallOutcome.ACCEPTS, [hit], rules, rises))
     return decision
 
 
-def _reply_drops(chains: Sequence[Chain], packet: Packet) -> Iterable[RuleHit]:
+def _is_dockers(hit: RuleHit) -> bool:
+    return owner_of(hit.chain, hit.rule) == DOCKER
+
+
+def _reply_drops(chains: Sequence[Chain], packet: FirewallPacket) -> Iterable[RuleHit]:
     """Returns the rules that would block the reply once ``packet`` passes. VXLAN and ESP packets get none."""
     if packet.is_reply or packet.protocol == "esp" or packet.is_one_way:
         return ()
-    reply = replace(
-        packet,
-        traversal=_WAY_BACK.get(packet.traversal, packet.traversal),
-        source=packet.destination,
-        destination=packet.source,
-        source_port=packet.port,
-        port=packet.source_port,
-        in_interface=packet.out_interface,
-        out_interface=packet.in_interface,
-        in_port=packet.out_port,
-        out_port=packet.in_port,
-        is_reply=True,
-    )
-    return PacketWalk(chains, reply, {}).drops
+    return PacketWalk(chains, packet.reply(), {}).drops
 
 
 def _decision(
-    outcome: Outcome, hits: Sequence[RuleHit], rules: responses.Rules, rises: dict[FirewallRule, int]
+    outcome: FirewallOutcome, hits: Sequence[RuleHit], rules: responses.Rules, rises: dict[FirewallRule, int]
 ) -> Decision:
     """Describes the first of ``hits``, with the commands for all."""
     first, remedies = hits[0], [remedy(hit, rules.ufw) for hit in hits]
@@ -117,3 +116,6 @@ def _decision(
     note = "; ".join(dict.fromkeys(one.note for one in (remedies if fix else remedies[:1]) if one.note))
     action, rule = _ACTIONS.get(first.rule.effect, "rewrites"), first.chain.describe(first.rule)
     return Decision(outcome, action, owner, rule, fix, note, rises.get(first.rule, 0))
+
+
+Outcome = FirewallOutcome

@@ -18,7 +18,7 @@ from backends.firewall.owners import (
     plain_owner,
 )
 from backends.firewall.packet import Traversal
-from backends.firewall.ruleset import OPAQUE, Chain, RuleEffect, FirewallRule
+from backends.firewall.ruleset import OPAQUE, Chain, FirewallRule, RuleEffect
 from backends.firewall.walk import RuleHit, nat_target
 from backends.quoting import command_line, join
 
@@ -75,18 +75,23 @@ def delete_command(chain: Chain, rule: FirewallRule) -> str:
     return _edit(chain, "delete", "handle", rule.handle) if rule.handle and not rule.from_map else ""
 
 
+def insert_words(chain: Chain, *words: str) -> str:
+    """Returns the command that inserts a rule, given in the syntax of the chain's program, at the chain's top."""
+    return _edit(chain, "insert", *words)
+
+
 def insert_command(chain: Chain, opening: Opening) -> str:
     """Returns the command that admits traffic at the top of a chain. An accept in another table would not help."""
     if chain.program == "nft":
-        return _edit(chain, "insert", *commands.nft_rule(opening))
+        return insert_words(chain, *commands.nft_rule(opening))
     if chain.family != "bridge":
-        return _edit(chain, "insert", *commands.iptables_rule(opening))
+        return insert_words(chain, *commands.iptables_rule(opening))
     if opening.protocol == "arp":
-        return _edit(chain, "insert", "-p", "ARP", "-j", "ACCEPT")
+        return insert_words(chain, "-p", "ARP", "-j", "ACCEPT")
     prefix = "--ip6" if opening.is_ipv6 else "--ip"
     names = {"-p": "proto", "-s": "src", "-d": "dst", "--sport": "sport", "--dport": "dport"}
     words = (f"{prefix}-{names[word]}" if word in names else word for word in commands.iptables_rule(opening))
-    return _edit(chain, "insert", "-p", "IPv6" if opening.is_ipv6 else "IPv4", *words)
+    return insert_words(chain, "-p", "IPv6" if opening.is_ipv6 else "IPv4", *words)
 
 
 def persistence_note(program: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from backends.firewall.ruleset import OPAQUE, Chain, RuleEffect, FirewallRule, RuleMatch, one_of, tcp_flags
+from backends.firewall.ruleset import OPAQUE, Chain, FirewallRule, RuleEffect, RuleMatch, one_of, tcp_flags
 
 _FAMILIES = {"iptables": "ip", "ip6tables": "ip6", "ebtables": "bridge", "arptables": "arp"}
 _HOOKS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
@@ -49,7 +49,8 @@ _OPTIONS = {
 _KEYS = {option: key for key, options in _OPTIONS.items() for option in options.split()}
 #: Modules that match every packet unless they have options.
 _PLAIN_MODULES = frozenset(
-    "tcp udp icmp icmp6 esp multiport iprange conntrack state addrtype physdev length mark set comment pkttype".split()
+    {"tcp", "udp", "icmp", "icmp6", "esp", "multiport", "iprange", "conntrack", "state", "addrtype", "physdev"}
+    | {"length", "mark", "set", "comment", "pkttype"}
 )
 #: Options of targets in ebtables and arptables, and options that test nothing.
 _IGNORED = frozenset({"--comment", "--h-length", "--h-type", "--log", "--log-level", "--log-prefix"})

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import TypeAlias
 
-from backends.firewall.packet import Packet, Traversal
+from backends.firewall.packet import FirewallPacket, Traversal
 from backends.firewall.ruleset import OPAQUE, FirewallRule, RuleMatch
 
 #: A property of a packet: an address, the numbers it may be, an interface, all its names, or the names known to apply
@@ -20,7 +20,7 @@ _STATES = ("new", "established", "related", "invalid", "untracked")
 _ADDRESS_TYPES = ("unspec", "broadcast", "anycast", "multicast", "blackhole", "unreachable", "prohibit")
 
 
-def family_of(packet: Packet) -> str:
+def family_of(packet: FirewallPacket) -> str:
     """Returns ``ip``, ``ip6`` or ``arp``."""
     return "arp" if packet.protocol == "arp" else "ip6" if ":" in packet.destination + packet.source else "ip"
 
@@ -36,20 +36,20 @@ def _address(text: str) -> IPv4Address | IPv6Address | None:
         return None
 
 
-def _address_type(packet: Packet, address: str, *, is_own: bool) -> PacketFact:
+def _address_type(packet: FirewallPacket, address: str, *, is_own: bool) -> PacketFact:
     """``is_own`` says whether the way of the packet implies that the address is local."""
     is_local = address in packet.local_addresses or address.startswith("127.") or address == "::1"
     is_local = is_local or (is_own and not packet.local_addresses)
     return {**dict.fromkeys(_ADDRESS_TYPES, False), "local": is_local, "unicast": not is_local}
 
 
-def interface(packet: Packet, name: str) -> PacketFact:
+def interface(packet: FirewallPacket, name: str) -> PacketFact:
     """An unknown interface is not the loopback, unless the packet stays in its namespace."""
     stays = packet.source == packet.destination or {packet.source, packet.destination} <= packet.local_addresses
     return name or {"lo": None if stays else False}
 
 
-def facts(packet: Packet, original: Packet, *, is_tracked: bool = True) -> dict[str, PacketFact]:
+def facts(packet: FirewallPacket, original: FirewallPacket, *, is_tracked: bool = True) -> dict[str, PacketFact]:
     """Returns what matches can test, except for the mark and the interfaces. ``original`` is the packet before DNAT."""
     family, is_reply = family_of(packet), packet.is_reply
     name = "icmp6" if (packet.protocol, family) == ("icmp", "ip6") else packet.protocol

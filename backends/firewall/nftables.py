@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from backends.firewall.ruleset import OPAQUE, Chain, RuleEffect, FirewallRule, RuleMatch, one_of, tcp_flags
+from backends.firewall.ruleset import OPAQUE, Chain, FirewallRule, RuleEffect, RuleMatch, one_of, tcp_flags
 
 _TOKEN = re.compile(r'"[^"]*"|[{},|]|[^\s{},|()]+')
 _BLOCK = re.compile(r"(?ms)^\s*(chain|set|map) (\S+) \{[^\n]*\n(.*?)^\s*\}$")

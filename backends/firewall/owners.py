@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from backends.firewall.ruleset import OPAQUE, Chain, RuleEffect, FirewallRule
+from backends.firewall.ruleset import OPAQUE, Chain, FirewallRule, RuleEffect
 
 DOCKER, FIREWALLD, UFW = "Docker", "firewalld", "ufw"
 #: Docker's names for its bridges.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 
@@ -20,7 +20,7 @@ class Traversal(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Packet:
+class FirewallPacket:
     """A packet as it enters a namespace. An empty interface and a port of 0 are unknown."""
 
     traversal: Traversal
@@ -45,3 +45,23 @@ class Packet:
     bridge_netfilter: bool = False
     is_one_way: bool = False
     """True if the packet gets no reply, like one of VXLAN. A fix then need not admit one."""
+
+    def reply(self) -> FirewallPacket:
+        """Returns the reply on its way back through the same namespace."""
+        way_back = {Traversal.INPUT: Traversal.OUTPUT, Traversal.OUTPUT: Traversal.INPUT}
+        return replace(
+            self,
+            traversal=way_back.get(self.traversal, self.traversal),
+            source=self.destination,
+            destination=self.source,
+            source_port=self.port,
+            port=self.source_port,
+            in_interface=self.out_interface,
+            out_interface=self.in_interface,
+            in_port=self.out_port,
+            out_port=self.in_port,
+            is_reply=True,
+        )
+
+
+Packet = FirewallPacket

@@ -11,8 +11,8 @@ from typing import NamedTuple
 from backends.firewall import iptables, nftables
 from backends.firewall.matching import PacketFact, applies, exactly, facts, family_of, interface
 from backends.firewall.owners import is_narrow
-from backends.firewall.packet import Packet, Traversal
-from backends.firewall.ruleset import OPAQUE, Chain, RuleEffect, FirewallRule
+from backends.firewall.packet import FirewallPacket, Traversal
+from backends.firewall.ruleset import OPAQUE, Chain, FirewallRule, RuleEffect
 from backends.probe import responses
 
 #: Priority at which conntrack sees a packet.
@@ -56,7 +56,7 @@ class RuleHit:
     rule: FirewallRule
     is_certain: bool
     """True if the packet surely gets to the rule and matches it, or if it may and the rule's counter rose."""
-    packet: Packet
+    packet: FirewallPacket
     """The packet as the rule sees it."""
     visited: tuple[Chain, ...]
     """The chains that the packet has entered in this hook, starting with the base chain."""
@@ -72,7 +72,7 @@ class _Stage(NamedTuple):
     oif: str | None = None
 
 
-def _stages(packet: Packet) -> Iterator[_Stage]:
+def _stages(packet: FirewallPacket) -> Iterator[_Stage]:
     family, way = family_of(packet), packet.traversal
 
     def stage(family: str, hook: str, iif: str, oif: str) -> _Stage:
@@ -125,7 +125,7 @@ class PacketWalk:
     ``rises`` is the result of ``counter_rises``. A rule that only may match did not if its counter stood still.
     """
 
-    def __init__(self, chains: Sequence[Chain], packet: Packet, rises: dict[FirewallRule, int]) -> None:
+    def __init__(self, chains: Sequence[Chain], packet: FirewallPacket, rises: dict[FirewallRule, int]) -> None:
         self.drops: list[RuleHit] = []
         self.translations: list[RuleHit] = []
         self.packet = self._original = packet

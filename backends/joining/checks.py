@@ -12,7 +12,7 @@ from backends.joining.ports import PortResults, Probe, Reachability
 from backends.model import EngineInfo, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
-from backends.swarm_ports import GOSSIP_PORT, MANAGER_PORT, accept_command, data_path_port, manager_port
+from backends.swarm_ports import GOSSIP_PORT, MANAGER_PORT, data_path_port, manager_port
 
 #: Clock skew in seconds that causes a warning, and the skew at which a new node certificate may not be valid yet
 #: (swarmkit backdates certificates by an hour).
@@ -249,8 +249,14 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
     outbound = [p for p in probes if not p.inbound and p.result is Reachability.NO]
     if inbound or outbound:
         arrow = "⇄" if inbound and outbound else "→" if inbound else "←"
-        fix = accept_command(f"{inbound[0].port} {protocol}") if inbound else ""
-        return Check(id, CheckState.FAIL, arrow, " ".join(_describe_failures(protocol, probes, inbound, outbound)), fix)
+        sentences = list(_describe_failures(protocol, probes, inbound, outbound))
+        failed = {(p.port, p.protocol) for p in (*inbound, *outbound)}
+        fixes = [fix for fix in ports.fixes if (fix.port, fix.protocol) in failed]
+        # A check has one fix. The next appears when the checks are repeated.
+        command = fixes[0].command if fixes else ""
+        if nodes := [fix.node for fix in fixes if fix.command == command and fix.node and fixes[0].node]:
+            sentences.append(f"Run the fix on {listing(nodes, 3)}.")
+        return Check(id, CheckState.FAIL, arrow, " ".join(sentences), command)
     if not probes:
         return Check(id, CheckState.UNKNOWN, "", "Not tested: no swarm node could run the test.")
     unknown = [p for p in probes if p.result is Reachability.UNKNOWN]

@@ -35,6 +35,8 @@ class Facts:
     tcp: frozenset[int] | None = None
     """Listening TCP ports; ``None`` if they could not be read from ``/proc/net``."""
     udp: frozenset[int] | None = None
+    firewall: str = ""
+    """``ufw`` or ``firewalld``, if it is active."""
 
 
 #: The socket tables come last, because long output is cut off. Of the TCP sockets, only listeners (0A) are sent.
@@ -46,6 +48,8 @@ for m in MODULES; do
   if [ -d /sys/module/$m ] || grep -qs "/$m.ko" "/lib/modules/$(uname -r)/modules.builtin" ||
      PATH=$PATH:/sbin:/usr/sbin modprobe -nq $m 2>/dev/null; then :; else say missing $m; fi
 done
+grep -qsx ENABLED=yes /etc/ufw/ufw.conf && say firewall ufw
+grep -qsx firewalld /proc/[0-9]*/comm && say firewall firewalld
 export PATH=$PATH:/sbin:/usr/sbin
 [ -n "TO" ] && say uplink "$(ip -o route get TO 2>/dev/null | sed -n 's/.* src \\([^ ]*\\).*/\\1/p' | head -n1)"
 grep -hs ' 0A ' /proc/net/tcp /proc/net/tcp6 | sed 's/^/tcp=/'
@@ -89,6 +93,7 @@ def read_facts(text: str) -> Facts:
         bash=values.get("bash", ""),
         missing=tuple(value for name, value in lines if name == "missing"),
         uplink=values.get("uplink", ""),
+        firewall=values.get("firewall", ""),
         tcp=tcp,
         # Either list may be empty, but if one can be read, so can the other.
         udp=ports("udp") or (frozenset() if tcp is not None else None),

@@ -7,14 +7,19 @@ cannot run is reported as unknown, with the reason.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from itertools import chain, product
 
+from backends.access.names import is_address
 from backends.cluster_api import Machine
 from backends.errors import BackendError
+from backends.firewall.commands import admit, swarm_opening
+from backends.firewall.decide import Decision, FirewallOutcome
+from backends.firewall.peers import decide_peers
 from backends.joining.machine import Facts
-from backends.joining.probers import start_tester, stop
+from backends.joining.probers import read_network, start_tester, stop
 from backends.node_program import NodeProgram
 from backends.probe import responses
 from backends.swarm_ports import GOSSIP_PORT as GOSSIP_PORT
@@ -64,6 +69,17 @@ class PortEnd:
 
 
 @dataclass(frozen=True, slots=True)
+class PortFix:
+    """The commands that open a port in one machine's firewall."""
+
+    port: int
+    protocol: str
+    command: str
+    node: str = ""
+    """Where to run them; empty for the joining machine."""
+
+
+@dataclass(frozen=True, slots=True)
 class PortResults:
     """Results of testing the swarm ports between a machine that is about to join and the existing nodes.
 
@@ -72,12 +88,17 @@ class PortResults:
 
     probes: tuple[Probe, ...] = ()
     busy: tuple[int, ...] = ()
+    fixes: tuple[PortFix, ...] = ()
+    """The joining machine's come first."""
 
 
-async def check_ports(candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port: int = 4789) -> PortResults:
+async def check_ports(
+    candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port: int = 4789, others: Sequence[str] = ()
+) -> PortResults:
     """Tests the swarm ports between ``candidate``, a machine about to join, and the swarm's ``nodes``.
 
-    Both directions are tested, which takes up to ten seconds. Never raises ``BackendError``.
+    Both directions are tested, which takes up to ten seconds. ``others`` are the addresses of the nodes that are not
+    tested, which a fix must admit too. Never raises ``BackendError``.
     """
     ends = {_NEW: candidate} | {str(number): node for number, node in enumerate(nodes)}
     checks: list[PortCheck] = []
@@ -111,7 +132,35 @@ async def check_ports(candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port
             note = "refused although a process is listening there"
         return Probe(ends[check[0] if inbound else check[1]].name, port, protocol, inbound, reachability, note)
 
-    return PortResults(tuple(map(probe, checks)), tuple(port for port, why in closed.items() if "in use" in why))
+    probes = tuple(map(probe, checks))
+    failed = [check for check, one in zip(checks, probes, strict=True) if one.result is Reachability.NO]
+    fixes = await asyncio.gather(*(_fixes(key, ends, failed, others) for key in ends))
+    return PortResults(probes, tuple(port for port, why in closed.items() if "in use" in why), tuple(chain(*fixes)))
+
+
+async def _fixes(
+    key: str, ends: Mapping[str, PortEnd], failed: Sequence[PortCheck], others: Sequence[str]
+) -> list[PortFix]:
+    """Returns the fixes for the ``failed`` checks in the firewall of the end ``key``."""
+    end, fixes = ends[key], []
+    names = dict.fromkeys(name for source, target, name in failed if key in (source, target))
+    state = await read_network(end.machine) if names and end.machine is not None else None
+    for name in names:
+        sources = [ends[a].address for a, b, port in failed if (b, port) == (key, name)]
+        targets = [ends[b].address for a, b, port in failed if (a, port) == (key, name)]
+        sources, targets = (
+            [one for one in (*peers, *(others if peers and key == _NEW else ())) if is_address(one)]
+            for peers in (sources, targets)
+        )
+        decision = Decision(FirewallOutcome.UNKNOWN)
+        if state is not None:
+            decision = decide_peers(state, end.address, product(sources, [name]), product(targets, [name]))
+        command, manager = decision.fix, end.facts.firewall if end.facts is not None else ""
+        if decision.outcome is FirewallOutcome.UNKNOWN and (manager or key == _NEW):
+            command = "; ".join(line for one in sources for line in admit(manager, swarm_opening(name, one)))
+        if command:
+            fixes.append(PortFix(*split_port(name), command, "" if key == _NEW else end.name))
+    return fixes
 
 
 async def _tester(end: PortEnd, programs: list[NodeProgram]) -> PortTester:

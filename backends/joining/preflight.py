@@ -72,7 +72,8 @@ async def run_preflight(
     address = (facts.uplink if facts is not None else "") or reachable_address(target.login.rpartition("@")[2])
     candidate = PortEnd(target.login, address, machine, facts)
     ends = await asyncio.gather(*(_end(node, connector, manager_facts, snapshot) for node in nodes_to_try(snapshot)))
-    update(ports=await check_ports(candidate, ends, data_port=data_path_port(snapshot)))
+    others = sorted({*map(address_of, snapshot.nodes.values())} - {end.address for end in ends})
+    update(ports=await check_ports(candidate, ends, data_port=data_path_port(snapshot), others=others))
     return results
 
 

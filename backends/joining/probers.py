@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from backends.cluster_api import Machine
 from backends.errors import BackendError
-from backends.node_program import PORT_TEST, NodeProgram
+from backends.node_program import PORT_TEST, PROBE, NodeProgram
 from backends.probe import responses
 from backends.swarm_ports import PortTester
 
@@ -43,6 +43,18 @@ class Bash(PortTester):
         script = "; ".join(f"printf %s {shlex.quote(text)} >/dev/udp/{host}/{port}" for host, port, text in packets)
         await self._machine.run(f"cd /; {shlex.quote(self._bash)} -c {shlex.quote(script)}", limit=10.0)
         return [""] * len(packets)
+
+
+async def read_network(machine: Machine) -> responses.NodeNetState | None:
+    """Returns a machine's interfaces and firewall rules; ``None`` without root or Python there."""
+    with contextlib.suppress(BackendError):
+        program = NodeProgram(await machine.start(PROBE.command()), machine.name, PROBE)
+        try:
+            if (await program.start(sudo=machine.sudo)).by:
+                return await program.request(responses.NodeNetState, "node")
+        finally:
+            await program.close()
+    return None
 
 
 async def start_tester(machine: Machine, bash: str, programs: list[NodeProgram]) -> PortTester:

@@ -97,7 +97,7 @@ class Rules(Value, frozen=True, kw_only=True):
     """The firewall rules of one network namespace. ``backends.firewall`` evaluates them."""
 
     iptables: dict[str, str] = field(default_factory=dict)
-    """The output of ``iptables-save -c`` and the like, by the command that changes those rules: ``ip6tables-legacy``."""
+    """The output of ``iptables-save -c`` and the like, by the command for those rules, such as ``iptables-legacy``."""
     nftables: str = ""
     """The tables that iptables does not show, as ``nft -a list ruleset`` prints them."""
     ipsets: dict[str, str] = field(default_factory=dict)

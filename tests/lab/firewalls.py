@@ -53,6 +53,9 @@ find /etc/firewalld -type f -exec sha256sum {} +
 """,
 )
 
+#: No rules, but the program ``nft``.
+NFT = Firewall(start="true", show="nft --stateless list ruleset")
+
 
 def fetch() -> None:
     """Unpacks the firewalls' packages, unless that has been done."""

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from backends.firewall.fixes import persistence_note
 from tests.lab import lab as labs
 from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
@@ -64,7 +65,14 @@ def test_doctor_names_the_firewalls_by_one_shot_tasks(swarm: Lab) -> None:
         ("vxlan-blocked", "worker2"),
     ], result.stderr
     assert {one["fix_on"]: (one["evidence"], one["fix"]) for one in findings} == {
-        "worker1": (["4789 udp: arrived, but dropped by the target's firewall"], f"iptables -D INPUT {_VXLAN}"),
+        "worker1": (
+            [
+                "4789 udp: arrived, but dropped by the target's firewall",
+                f"iptables on worker1 drops it in table filter, chain INPUT: {_VXLAN}",
+                persistence_note("iptables"),
+            ],
+            f"iptables -D INPUT {_VXLAN}",
+        ),
         "worker2": (["4789 udp: sent, but did not arrive"], ""),
     }
     assert result.returncode == 1

@@ -93,6 +93,13 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     ),
     "check": (_ONE_JSON, _TIMEOUT),
     "doctor": (_ALLOW_HELPER, _JSON, _TIMEOUT),
+    "firewall": (
+        ("--format", "", "ufw|firewalld|nft|iptables", "by default, the firewall of each node, or else iptables"),
+        ("--node", "", "NODE", "only the rules of this node"),
+        _ALLOW_HELPER,
+        _JSON,
+        _TIMEOUT,
+    ),
     "events": (
         ("--since", "", "TIME", "start time: 10m, 90s, 1h ago, or a time such as 2026-01-31T14:32:07Z"),
         ("--follow", "", "", "wait for new events until Ctrl-C"),
@@ -203,7 +210,7 @@ _USAGE = {
     "completion": "[options] bash|zsh|fish",
     "stats": "[options] SERVICE|TASK|CONTAINER ...",
     "flows": "[options] [SERVICE|TASK|CONTAINER|NODE]",
-    "trace": "[options] FROM TO[:PORT[/udp]]",
+    "trace": "[options] FROM TO[:PORT[/udp]]\n       dnet-tui trace [options] [FROM] URL",
     "capture": "[options] SERVICE|TASK|CONTAINER|NETWORK ...",
     "check": "[options] [CHECK ...]",
     "compose": "[options] STACK [FILE]",
@@ -312,9 +319,15 @@ _NOTES = {
         + _CODES
     ),
     "trace": (
-        "FROM is a service, task, container or node; TO is one of those or an external address. Without PORT, "
-        "the\nports that TO listens on are tried. Every hop is tested from FROM's own network namespace.\nExit "
-        "code: 0 reachable, 1 unreachable, 2 usage, 3 inconclusive.\n"
+        "FROM is a service, task, container or node. TO is one of those, or any name or address that FROM could use.\n"
+        "Without PORT, the ports that TO listens on are tried. Every hop is tested from FROM's own network namespace.\n"
+        "A URL, such as https://shop.example.com/cart, is followed through DNS, TLS and the reverse proxy to a task.\n"
+        "Exit code: 0 reachable, 1 unreachable or TO does not resolve, 2 usage, 3 inconclusive.\n"
+    ),
+    "firewall": (
+        "Prints commands to run as root on each node; changes nothing. Swarm's ports are opened only to the other\n"
+        "nodes, and published ports to everyone. Detecting a node's firewall needs root there, as for doctor.\n"
+        "Exit code: 0 success, 1 no response, 2 usage, 3 a node's address or its format is unknown.\n"
     ),
     "capture": (
         "Captures the traffic of the named object's running containers, until ctrl-c or the file is full. "
@@ -367,6 +380,7 @@ class Arguments:
     timeout: float = 10.0
     timeout_given: bool = False
     since: str = ""
+    format: str = ""
     follow: bool = False
     tasks: bool = False
     node: str = ""
@@ -616,7 +630,7 @@ def usage(command: str) -> str:
 
 def notes(command: str) -> str:
     """The text that follows a command's options in its help and in the manual page."""
-    codes = "" if command in (*RUNNING, "config", "man", "doctor", *DOCKER_LINES, *_MIXED) else _CODES
+    codes = "" if command in (*RUNNING, "config", "man", "doctor", "firewall", *DOCKER_LINES, *_MIXED) else _CODES
     return _NOTES.get(command, "") + (_STACK_CODES if command in STACK_COMMANDS else codes)
 
 

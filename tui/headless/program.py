@@ -51,7 +51,7 @@ _KINDS = {
     **dict.fromkeys(("check", "plan", "do", "run", "recover", "compose"), frozenset[Kind]()),
     **dict.fromkeys(("revisions", *STACK_COMMANDS), frozenset[Kind]()),
     "trace": frozenset({Kind.TASK, Kind.NETWORK}),
-    "doctor": frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}),
+    **dict.fromkeys(("doctor", "firewall"), frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})),
 }
 #: Errors from a full or failing file or device.
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)

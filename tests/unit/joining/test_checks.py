@@ -12,7 +12,7 @@ from backends.errors import AuthRefused
 from backends.joining.checks import Check, CheckState, PreflightResults, evaluate, worst
 from backends.joining.interfaces import addresses_of
 from backends.joining.machine import Facts, read_facts
-from backends.joining.ports import PortResults, Probe, Reachability
+from backends.joining.ports import PortFix, PortResults, Probe, Reachability
 from backends.joining.preflight import join_address
 from backends.model import EngineInfo, ManagerStatus, SwarmMembership
 from backends.model.routes import HostInterface, NodeRoutes
@@ -128,7 +128,8 @@ def test_another_version_and_live_restore() -> None:
 
 def test_blocked_port_shows_direction() -> None:
     # GIVEN datagrams that do not arrive on the machine
-    check = check_of(preflight(ports=PortResults(probes(u7946="in"))), "7946/udp")
+    fixes = (PortFix(4789, "udp", "true"), PortFix(7946, "udp", "iptables -D INPUT -p udp --dport 7946 -j DROP"))
+    check = check_of(preflight(ports=PortResults(probes(u7946="in"), fixes=fixes)), "7946/udp")
     # THEN the arrow points to the machine, and its firewall is suspected
     assert (check.state, check.short) == (CheckState.FAIL, "→")
     assert check.message.startswith("No packets arrive from any of 2 nodes to the new node (sent, but not received).")

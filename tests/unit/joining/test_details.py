@@ -11,7 +11,7 @@ from backends.errors import Unreachable
 from backends.joining.checks import PreflightResults, evaluate
 from backends.joining.join import STEPS, JoinPhase, JoinProgress
 from backends.joining.join_queue import JoinCandidate
-from backends.joining.ports import PortResults
+from backends.joining.ports import PortFix, PortResults
 from backends.model import Swarm
 from tests.unit.change.world import NOW, world
 from tests.unit.joining.test_checks import preflight, probes
@@ -68,7 +68,8 @@ def test_narrow_table_shows_the_worst_port_in_one_column() -> None:
 
 
 def test_problem_is_shown_with_its_fix() -> None:
-    bad = row(preflight(ports=PortResults(probes(u7946="in"))))
+    fix = PortFix(7946, "udp", "iptables -I INPUT -p udp --dport 7946 -j ACCEPT")
+    bad = row(preflight(ports=PortResults(probes(u7946="in"), fixes=(fix,))))
     text = page(bad, cells=156)
     assert "1 problem" in text
     assert "1: copy   iptables -I INPUT -p udp --dport 7946 -j ACCEPT" in text

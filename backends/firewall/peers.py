@@ -1,0 +1,52 @@
+"""Checks a node's firewall against the traffic on Swarm's ports between it and other nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from ipaddress import ip_address, ip_interface
+
+from backends.firewall.decide import Decision, decide_all
+from backends.firewall.packet import FirewallPacket, Traversal
+from backends.probe import responses
+from backends.swarm_ports import split_port
+
+#: Another node's address, and the name of a port, such as ``7946 tcp`` or ``ESP``.
+PeerPort = tuple[str, str]
+
+
+def _interface(node: responses.NodeNetState, own: str, peer: str) -> str:
+    """Returns the interface that is on the subnet of ``peer``, or else the one with the address ``own``."""
+    try:
+        address = ip_address(peer)
+        near = [one for one in node.interfaces if any(address in ip_interface(text).network for text in one.addresses)]
+    except ValueError:
+        near = []
+    return next((one.name for one in (*near, *(one for one in node.interfaces if one.has_address(own)))), "")
+
+
+def packets(
+    node: responses.NodeNetState, own: str, incoming: Iterable[PeerPort], outgoing: Iterable[PeerPort], size: int = 60
+) -> Iterator[FirewallPacket]:
+    """Yields the packets that the node with the address ``own`` receives and sends, with the replies of TCP."""
+    local = frozenset({own, *(text.partition("/")[0] for one in node.interfaces for text in one.addresses)})
+    for way, ends in ((Traversal.INPUT, incoming), (Traversal.OUTPUT, outgoing)):
+        for peer, name in ends:
+            (port, protocol), link = split_port(name), _interface(node, own, peer)
+            packet = FirewallPacket(way, protocol or "esp", peer, own, 0, port, size, link, local_addresses=local)
+            if way is Traversal.OUTPUT:
+                packet = replace(packet, source=own, destination=peer, in_interface="", out_interface=link)
+            yield replace(packet, is_one_way=protocol != "tcp")
+            if protocol == "tcp":
+                yield packet.reply()
+
+
+def decide_peers(
+    node: responses.NodeNetState,
+    own: str,
+    incoming: Iterable[PeerPort] = (),
+    outgoing: Iterable[PeerPort] = (),
+    size: int = 60,
+) -> Decision:
+    """Returns what blocks any of this traffic on a node, with a fix that admits only these peers."""
+    return decide_all(node.firewall, list(packets(node, own, incoming, outgoing, size)))

@@ -1,0 +1,146 @@
+"""The doctor's fixes and the output of ``dnet-tui firewall``, run on nodes with real firewalls."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from tests.lab import firewalls
+from tests.lab import lab as labs
+from tests.lab.firewalls import FIREWALLD, NFT, UFW
+from tests.lab.fixtures import require_lab
+from tests.lab.images import BOX
+from tests.lab.lab import Lab
+from tests.lab.relay import CREATE, as_ops, slow
+from tests.lab.spec import LabSpec, NodeSpec, NodeUser
+from tests.lab.waiting import wait_for
+from tests.walk.test_headless_walk import objects, run
+
+pytestmark = [pytest.mark.lab, slow]
+
+_FIREWALLS = {"plain": NFT, "ufw": UFW, "firewalld": FIREWALLD}
+_RELOAD = {"plain": "", "ufw": "ufw reload", "firewalld": "firewall-cmd --reload"}
+_PORTS = "2377/tcp 7946/tcp 7946/udp 4789/udp"
+_RESET = {
+    "plain": "for t in iptables iptables-legacy; do for c in INPUT OUTPUT; do $t -P $c ACCEPT; $t -F $c; done; done; "
+    "nft add table inet host; nft delete table inet host",
+    "ufw": "cp /usr/share/ufw/iptables/user*.rules /etc/ufw/; ufw default allow outgoing; "
+    f"for port in 22/tcp {_PORTS}; do ufw allow $port; done; ufw reload",
+    "firewalld": "rm -f /etc/firewalld/zones/*; firewall-cmd --reload; "
+    f"firewall-cmd --permanent $(printf -- '--add-port=%s ' {_PORTS}); firewall-cmd --reload",
+}
+
+
+@pytest.fixture(scope="module")
+def swarm() -> Iterator[Lab]:
+    """Each node is named after its firewall."""
+    require_lab()
+    firewalls.fetch()
+    nodes = (NodeSpec("plain", role="manager", users=(NodeUser("ops"),)), NodeSpec("ufw"), NodeSpec("firewalld"))
+    with labs.borrowed(LabSpec(f"fw-fixes-{os.getpid()}", nodes, sample=False)) as lab:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda name: firewalls.start(lab.nodes[name], _FIREWALLS[name]), _FIREWALLS))
+        lab.wait_ready()
+        lab.manager.run("rm", "-r", "/home/ops/.ssh")
+        yield lab
+
+
+def findings(lab: Lab) -> list[dict[str, Any]]:
+    """The lab's kernel lacks ip_vs."""
+    return [one for one in objects(run(lab, "doctor", "--json")) if one["cause"] != "kernel-module"]
+
+
+def shell(lab: Lab, node: str, script: str) -> None:
+    lab.nodes[node].run("sh", "-ec", script)
+
+
+def test_helper_containers_detect_each_firewall_and_find_nothing(swarm: Lab) -> None:
+    def as_user(command: str) -> list[dict[str, Any]]:
+        return objects(subprocess.run(as_ops(swarm.manager, command, "--json"), capture_output=True, timeout=120))
+
+    detected = {one["node"]: (one["detected"], one["read"]) for one in as_user("firewall")}
+    assert detected == {"plain": ("", True), "ufw": ("ufw", True), "firewalld": ("firewalld", True)}
+    assert [one["cause"] for one in as_user("doctor")] == ["kernel-module"]
+
+
+def _nft(hook: str, rules: str) -> str:
+    return f"nft 'table inet host {{ chain {hook} {{ type filter hook {hook} priority 0; {rules}; }}; }}'"
+
+
+def _zone(option: str) -> str:
+    return f"firewall-cmd {option}; firewall-cmd --permanent {option}"
+
+
+_FAULTS = [
+    ("plain", "iptables-legacy -I INPUT -p udp --dport 4789 -j DROP", "iptables-legacy -D INPUT"),
+    ("plain", "iptables -I OUTPUT -p udp --dport 4789 -j DROP", "iptables -D OUTPUT"),
+    ("plain", "iptables -I INPUT -s $UFW -j DROP", "iptables -D INPUT"),
+    ("plain", "iptables -I INPUT -p udp -m length --length 1400: -j DROP", "iptables -D INPUT"),
+    ("plain", _nft("input", "udp dport 4789 counter drop"), "nft delete rule inet host input handle"),
+    ("plain", _nft("input", "policy drop; meta l4proto tcp accept"), "nft insert rule inet host input ip saddr"),
+    ("ufw", "ufw delete allow 4789/udp", "ufw allow from"),
+    ("ufw", "ufw deny 7946/tcp", "ufw delete deny"),
+    ("ufw", "ufw prepend deny from $PLAIN to any port 4000:5000 proto udp", "ufw prepend allow from"),
+    ("ufw", "ufw reject out on eth0 to any port 4789 comment 'a b'", "ufw delete reject out on eth0"),
+    ("ufw", "ufw default deny outgoing", "ufw allow out to"),
+    ("firewalld", _zone("--remove-port=4789/udp"), "firewall-cmd --zone=public"),
+    ("firewalld", _zone("--add-rich-rule='rule port port=7946 protocol=udp drop'"), "firewall-cmd --zone=public"),
+    ("firewalld", _zone("--zone=drop --add-source=$UFW"), "firewall-cmd --zone=drop"),
+]
+
+
+@pytest.mark.parametrize(("node", "fault", "fix"), _FAULTS)
+def test_the_doctors_fix_works_and_survives_a_reload(swarm: Lab, node: str, fault: str, fix: str) -> None:
+    # GIVEN a firewall that blocks some of Swarm's traffic
+    shell(swarm, node, f"PLAIN={swarm.manager.address} UFW={swarm.nodes['ufw'].address}; {fault}")
+    try:
+        # WHEN the doctor's fixes are run
+        found = [one for one in findings(swarm) if one["fix"]]
+        assert {one["fix_on"] for one in found} == {node}, found
+        assert any(one["fix"].startswith(fix) for one in found), found
+        for command in dict.fromkeys(one["fix"] for one in found):
+            shell(swarm, node, command)
+        # THEN it finds nothing, also after a reload
+        wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
+        if _RELOAD[node]:
+            shell(swarm, node, _RELOAD[node])
+            assert findings(swarm) == []
+    finally:
+        shell(swarm, node, _RESET[node])
+
+
+_DENY_ALL = {
+    "iptables": ("plain", "iptables-legacy -P INPUT DROP; iptables -P OUTPUT DROP"),
+    "nft": ("plain", "; ".join(_nft(hook, "policy drop") for hook in ("input", "output", "forward"))),
+    "ufw": ("ufw", f"for port in {_PORTS}; do ufw delete allow $port; done; ufw default deny outgoing"),
+    "firewalld": ("firewalld", f"for port in {_PORTS}; do {_zone('--remove-port=$port')}; done"),
+}
+
+
+@pytest.mark.parametrize("format", _DENY_ALL)
+def test_the_printed_rules_make_a_default_deny_node_work(swarm: Lab, format: str) -> None:
+    # GIVEN a node that denies Swarm's ports
+    node, deny = _DENY_ALL[format]
+    shell(swarm, node, deny)
+    try:
+        assert findings(swarm)
+        # WHEN the output for that node is run there
+        (record,) = objects(run(swarm, "firewall", "--node", node, "--json"))
+        assert record["format"] == format
+        shell(swarm, node, run(swarm, "firewall", "--node", node).stdout.decode())
+        shell(swarm, node, _RELOAD[node])
+        # THEN the doctor finds nothing
+        wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
+    finally:
+        shell(swarm, node, _RESET[node])
+
+
+def test_flushed_rules_of_docker_are_reported(swarm: Lab) -> None:
+    swarm.manager.docker(*CREATE, "--name", "published", "-p", "8080:80", "--replicas", "0", BOX)
+    swarm.manager.run("nft", "flush", "ruleset")
+    assert [(one["cause"], one["fix_on"]) for one in findings(swarm)] == [("docker-rules-lost", "plain")]

@@ -1,0 +1,74 @@
+"""``dnet-tui firewall``: prints the firewall rules that each node of the swarm needs. It changes nothing."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from ipaddress import ip_address
+
+from backends.errors import Unsupported
+from backends.faults.view import NetworkState, read
+from backends.firewall.required import FORMATS, NodeFirewall, required_traffic
+from backends.model import Kind
+from backends.probe import responses
+from tui.headless import plain
+from tui.headless.arguments import Arguments
+from tui.headless.probes import inaccessible_nodes
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
+from tui.options import UsageError
+
+_KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
+
+
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
+    """Prints the commands for each node and returns the exit code. Raises ``BackendError`` and ``UsageError``."""
+    if args.format not in ("", *FORMATS):
+        raise UsageError(f"unknown format {args.format}; formats are {', '.join(FORMATS)}")
+    cluster = connection.cluster
+    await settle(cluster, RequiredData(_KINDS, required=_KINDS), args.timeout)
+    snapshot = cluster.snapshot
+    if not snapshot.nodes:
+        raise Unsupported("This engine is not a swarm manager, so it does not know the nodes. Connect to a manager.")
+    name = NetworkState(snapshot).name
+    chosen = [id for id in sorted(snapshot.nodes, key=name) if args.node in ("", id, name(id))]
+    if not chosen:
+        raise UsageError(f"unknown node {args.node}; see dnet-tui nodes")
+    # The ingress network's peers are the addresses of the data path.
+    ready = [id for id, node in snapshot.nodes.items() if node.state == "ready"]
+    view = await read(cluster, ready, [network for network in snapshot.networks.values() if network.ingress])
+    addresses = {id: _addresses(view, id) for id in sorted(snapshot.nodes, key=name)}
+    for id in chosen:
+        node = view.nodes.get(id, responses.NodeNetState())
+        firewall = NodeFirewall(node, required_traffic(snapshot, id, addresses))
+        detected, is_read = firewall.detected, id in view.nodes and not node.firewall.unread
+        format = args.format or detected or "iptables"
+        lines = firewall.commands(format)
+        if args.json:
+            about = {"node": name(id), "node_id": id, "format": format, "detected": detected}
+            plain.record({**about, "read": is_read, "commands": [*lines]})
+        else:
+            found = f"{detected} detected" if detected else "nothing denies by default" if is_read else "rules not read"
+            # A comment is not one in every interactive shell, so it holds no syntax.
+            title = re.sub(r"[^\w.:-]", "_", name(id), flags=re.ASCII)
+            heading = f"# on {title}, {snapshot.nodes[id].role}: {found}"
+            plain.write("\n" * (id != chosen[0]) + "".join(f"{line}\n" for line in (heading, *lines)))
+        for text in node.firewall.unread:
+            plain.print_message(f"{name(id)}: not read: {text}")
+    unplaced = [name(id) for id, own in addresses.items() if not own]
+    for text in unplaced:
+        plain.print_message(f"{text}: its address is unknown, so no rule admits it")
+    missing = inaccessible_nodes((view.access[id] for id in chosen if id in view.access), snapshot)
+    plain.print_skipped(missing, args.json, cluster)
+    is_guessed = not args.format and any(id not in view.nodes for id in chosen)
+    return 3 if unplaced or is_guessed else 0
+
+
+def _addresses(view: NetworkState, node_id: str) -> list[str]:
+    """Returns a node's addresses: of its data path, as advertised, and as the managers see it."""
+    node, found = view.snapshot.nodes[node_id], []
+    manager = node.manager.address.rpartition(":")[0].strip("[]") if node.manager is not None else ""
+    for text in dict.fromkeys((view.address(node_id), manager, node.address)):
+        with contextlib.suppress(ValueError):
+            address = ip_address(text.partition("%")[0])
+            found += [] if address.is_unspecified or address.is_loopback else [str(address)]
+    return found
