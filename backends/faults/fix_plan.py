@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from backends.change.cli.words import separate_commands
 from backends.change.line import parse_line
 from backends.change.predict.quorum import is_manager, is_reachable, votes
-from backends.change.request import Request, RequestSequence, render
+from backends.change.request import Request, render
 from backends.faults.fault import NetworkFault
 from backends.model import Key, Snapshot
 from backends.state.relations import relations
@@ -17,8 +17,8 @@ from backends.state.wording import listing, plural
 
 #: Words that stand for a value that only the user knows.
 _PLACEHOLDER = re.compile(
-    r"(?<![^\s=:,])(?:ADDRESS|ANOTHER|CONTAINER|DOMAIN|HOST|IMAGE|INTERFACE|MANAGER|NAME|NETWORK|NODE|PORT|SERVICE"
-    r"|SUBNET|TOKEN)(?![^\s:,])"
+    r"(?<![\w./-])(?:ADDRESS|ANOTHER|CONTAINER|DOMAIN|HOST|IMAGE|INTERFACE|MANAGER|NAME|NETWORK|NODE|PORT|SERVICE"
+    r"|SUBNET|TOKEN)(?![\w=.-])"
 )
 _SHOWS = re.compile(
     r"docker (?:(?:service|container|network|node) )?(?:logs|inspect|ps|ls)\b|journalctl |systemctl status |ss "
@@ -51,7 +51,7 @@ _EFFECTS = (
 class DockerFix:
     """A fix that is one or more docker commands that dnet-tui can plan and send itself."""
 
-    request: Request
+    requests: tuple[Request, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,13 +98,14 @@ def plan_fix(fault: NetworkFault, snapshot: Snapshot) -> DockerFix | IncompleteF
     if node_id is None:
         return f"the fix is for {fault.fix_on}, not for one known node: copy it, and run it there"
     node = relations(snapshot).node_names.get(node_id, "this machine")
-    request = _request(fault.fix, node_id if fault.fix_on else "", snapshot) if is_docker else None
-    if placeholders := _placeholders(commands, snapshot):
-        if is_docker and len(commands) == 1 and (request is not None or not fault.fix_on):
-            return IncompleteFix(render(request) if request and request.node else fault.fix, placeholders)
+    requests = _requests(fault.fix, node_id if fault.fix_on else "", snapshot) if is_docker else ()
+    # The quoted arguments of other programs are outside text, such as the comment of a firewall rule.
+    if placeholders := _placeholders([fault.fix] if is_docker else commands, snapshot):
+        if is_docker and len(commands) == 1 and (requests or not fault.fix_on):
+            return IncompleteFix(render(requests[0]) if requests and requests[0].node else fault.fix, placeholders)
         return f"the fix needs a value for {listing(placeholders)}: copy it, and complete it"
-    if request is not None:
-        return DockerFix(request)
+    if requests:
+        return DockerFix(requests)
     if len(commands) == 1 and (key := _logged(commands[0], node_id, snapshot)):
         return LogFix(key)
     if not fault.fix_on and not is_docker:
@@ -138,19 +139,19 @@ def _placeholders(commands: list[str], snapshot: Snapshot) -> tuple[str, ...]:
     return tuple(dict.fromkeys(word for word in found if word not in names))
 
 
-def _request(text: str, node_id: str, snapshot: Snapshot) -> Request | None:
-    """Returns the docker commands in ``text`` as one request, if dnet-tui knows them all."""
+def _requests(text: str, node_id: str, snapshot: Snapshot) -> tuple[Request, ...]:
+    """Returns the docker commands in ``text``, if dnet-tui knows them all."""
     lines = separate_commands(text)
     parsed = [parse_line(line) for line in lines] if isinstance(lines, tuple) else []
     requests = [one for one in parsed if isinstance(one, Request)]
-    if not requests or len(requests) < len(parsed):
-        return None
+    if len(requests) < len(parsed):
+        return ()
     if node_id in snapshot.nodes:
         name = snapshot.node_name(node_id)
         node = name if relations(snapshot).node_names[node_id] == name else node_id
         is_for_manager = ("docker service ", "docker node ")
         requests = [one if render(one).startswith(is_for_manager) else replace(one, node=node) for one in requests]
-    return requests[0] if len(requests) == 1 else RequestSequence(parts=tuple(requests))
+    return tuple(requests)
 
 
 def _logged(command: str, node_id: str, snapshot: Snapshot) -> Key | None:

@@ -7,13 +7,16 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from ipaddress import ip_address
+from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
 from backends.access.names import is_address
+from backends.change.spec import as_object, nested
 from backends.cluster_api import Cluster
+from backends.errors import BackendError
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.model import Key, Kind
+from backends.model import Key, Kind, Network
 from backends.probe import responses
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -26,6 +29,8 @@ from backends.trace.pair import HopOutcome, failed, passed
 
 #: Seconds for a DNS query, for a first connection attempt, and for listing the nodes' interfaces.
 _LIMIT = 1.0
+#: Maximum number of standalone containers that are inspected for their aliases.
+_MAX_INSPECTED = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,13 +59,14 @@ class DestinationFinder:
         self._match = end_for(cluster, match, port, protocol) if match is not None else None
         self._ambiguity = ambiguity
         self._known = owners.named(self._snapshot, name)
+        self._aliases: asyncio.Future[None] | None = None
 
     async def find(self, client: TraceEndpoint) -> Destination:
         """Raises ``LookupError`` with ``ambiguity``."""
         name, match = self._name, self._match
         if is_address(name):
             return await self._at(client, name if "%" in name else str(ip_address(name)))
-        visible = [one for one in self._known if client.id and one.network.id in client.addresses]
+        visible = self._visible(client)
         is_exact = match is not None and match.name == name
         if match is not None and is_exact and (not visible or any(one.key == match.key for one in visible)):
             return Destination(match)
@@ -72,12 +78,36 @@ class DestinationFinder:
             return await self._resolved(client, answer, visible)
         if match is not None:
             return Destination(match)
-        if visible:  # it should resolve, and the hops find out why it does not
+        self._aliases = self._aliases or asyncio.ensure_future(self._read_aliases())
+        await self._aliases
+        if visible := self._visible(client):  # it should resolve, and the hops find out why it does not
             return self._of_name(client, [self._best(visible)], visible)
         if self._ambiguity:
             raise LookupError(self._ambiguity)
-        outcome = answer and await unresolved.diagnose(self._cluster, self._source, client, answer)
+        outcome = answer and await unresolved.diagnose(self._cluster, self._snapshot, self._source, client, answer)
         return Destination(hops=(outcome,)) if outcome else Destination(TraceEnd(name, host=name))
+
+    def _visible(self, client: TraceEndpoint) -> list[DnsName]:
+        return [one for one in self._known if client.id and one.network.id in client.addresses]
+
+    async def _read_aliases(self) -> None:
+        """Adds the aliases of standalone containers to the snapshot. The engine does not list them."""
+        containers = dict(self._snapshot.containers)
+
+        async def read(key: Key) -> None:
+            with contextlib.suppress(BackendError, TimeoutError):
+                async with asyncio.timeout(_LIMIT):
+                    networks = nested(as_object(await self._cluster.inspect(key)), "NetworkSettings", "Networks")
+                attached = (
+                    changed(one, aliases=tuple(map(str, nested(as_object(networks), one.network, "Aliases") or ())))
+                    for one in containers[key.id].networks
+                )
+                containers[key.id] = changed(containers[key.id], networks=tuple(attached))
+
+        keys = {one.key for one in owners.dns_names(self._snapshot) if one.key.kind is Kind.CONTAINER}
+        await asyncio.gather(*map(read, sorted(keys)[:_MAX_INSPECTED]))
+        self._snapshot = replace(self._snapshot, containers=MappingProxyType(containers))
+        self._known = owners.named(self._snapshot, self._name)
 
     def _best(self, names: Sequence[DnsName]) -> Key:
         """Returns the first object that is running, or else the first."""
@@ -129,7 +159,8 @@ class DestinationFinder:
         self, client: TraceEndpoint, address: str, answer: responses.LookupResult | None = None
     ) -> Destination:
         """Returns the destination for one address: as typed, or from an ``answer`` that is not Docker's own."""
-        outside, ip = Destination(TraceEnd(self._name, host=self._name if answer else address)), ip_address(address)
+        outside_end = TraceEnd(self._name, host=self._name if answer else address)
+        outside, ip = Destination(outside_end), ip_address(address)
         resolved = (passed(NAME, answer_text(answer)),) if answer is not None else ()
         if ip.is_loopback or ip.is_unspecified:
             if not client.id:
@@ -148,9 +179,13 @@ class DestinationFinder:
             is_elsewhere = answer is not None and answer.by != "hosts" and len(answer.addresses) > 1
             return outside if is_elsewhere else Destination(end, resolved)
         if owner.network_id not in client.addresses:
-            if await self._responds(client, address):
-                return outside  # it is routed, or a machine outside has the same address
-            if fault := self._on_other_network(client, end, owner):
+            network = self._snapshot.networks.get(owner.network_id)
+            is_on_lan = network is not None and network.driver in ("macvlan", "ipvlan")
+            is_local = any(one.node_id == client.node_id for one in end.endpoints)
+            if (is_on_lan and not is_local) or await self._responds(client, address):
+                # It is routed, or a machine outside has the same address.
+                return Destination(replace(outside_end, name=end.name)) if is_on_lan else outside
+            if fault := network and self._on_other_network(client, end, network):
                 return Destination(hops=(*resolved, failed(NETWORK, fault)))
         end = _only_on(end if owner.key.kind is Kind.SERVICE else _without_virtual_ips(end), owner.network_id)
         return Destination(replace(end, typed=self._name if answer is not None else ""))
@@ -189,17 +224,21 @@ class DestinationFinder:
         where = FaultLocation("", client.name, service.name)
         return NetworkFault(FaultCause.CACHED_ADDRESS, message, where, evidence=evidence)
 
-    def _on_other_network(self, client: TraceEndpoint, end: TraceEnd, owner: AddressOwner) -> NetworkFault | None:
-        """Returns a fault if the client shares a network with ``end``, but not the one that has the address."""
+    def _on_other_network(self, client: TraceEndpoint, end: TraceEnd, network: Network) -> NetworkFault | None:
+        """Explains an address on a network that the client is not on, unless they just share no network."""
+        where = FaultLocation("", client.name, end.name)
+        if network.driver in ("macvlan", "ipvlan") and client.id:
+            message = f"{client.name} reaches {network.name} through its node, which cannot reach its own {end.name}."
+            why = "the kernel passes no traffic between an interface and its macvlan or ipvlan networks"
+            hint = f"attach {self._source.name} to {network.name}, or both to another network"
+            return NetworkFault(FaultCause.MACVLAN_HOST, message, where, evidence=(why, hint))
         shared = [one.name for one in end.networks if one.id in client.addresses]
-        network = self._snapshot.networks.get(owner.network_id)
-        if not shared or network is None or network.driver not in ("overlay", "bridge"):
+        if not shared:
             return None
         message = (
             f"{end.address} is the address of {end.name} on {network.name}, and {client.name} is not on that network."
         )
         hint = f"both are on {listing(shared)}: connect to the name {end.service.name if end.service else end.name}"
-        where = FaultLocation("", client.name, end.name)
         return NetworkFault(FaultCause.OTHER_NETWORK_ADDRESS, message, where, evidence=(hint,))
 
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from backends.cluster_api import Cluster
 from backends.model import Key
+from backends.state.wording import listing
 from backends.trace.destination import Destination, DestinationFinder, end_for
 from backends.trace.ends import TraceEnd, TraceEndpoint, end_of, published
 from backends.trace.evaluate import report
@@ -68,7 +69,11 @@ async def trace(
     await need(client, *(one.end for _, one in groups))
     name = f"{target}{f':{port}' if port else ''}{'/udp' if protocol == 'udp' else ''}"
     reports = await asyncio.gather(*(_test(cluster, *group, name, port, protocol) for group in groups))
-    return replace(_merged(reports), seconds=time.monotonic() - started, at=time.time())
+    merged = _merged(reports)
+    if len(reports) > 1 and merged.verdict is TraceVerdict.REACHED and len({one.message for one in reports}) > 1:
+        targets = listing(sorted({one.target for one in reports}))
+        merged = replace(merged, message=f"{client.name} reaches {name}, which its replicas resolve to {targets}.")
+    return replace(merged, seconds=time.monotonic() - started, at=time.time())
 
 
 def _grouped(

@@ -28,10 +28,10 @@ _ANSWERS = ("ok", _NO_SUCH_NAME, "server failure", "refused by the server")
 
 
 async def diagnose(
-    cluster: Cluster, source: TraceEnd, client: TraceEndpoint, answer: responses.LookupResult
+    cluster: Cluster, snapshot: Snapshot, source: TraceEnd, client: TraceEndpoint, answer: responses.LookupResult
 ) -> HopOutcome | None:
     """Returns the hop for the failed lookup ``answer``; ``None`` if it concerns a host outside Docker."""
-    snapshot, name = cluster.snapshot, answer.name
+    name = answer.name
     is_dotted = "." in owners.canonical(name)
     elsewhere, near = owners.named(snapshot, name), nearest_name(snapshot, client, name)
     is_dockers = bool(elsewhere or near) or owners.canonical(name).startswith((owners.TASKS, _HOST_NAME))

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from backends.change.request import Request
 from backends.change.run.journal import ChangeStatus
 from backends.errors import BackendError
 from backends.faults.fault import NetworkFault
@@ -54,16 +55,21 @@ class FixOffer:
                 ui.go(Location("logs", (key,)))
             case IncompleteFix(line, placeholders):
                 ui.edit_command(line, refused=f"Replace {listing(placeholders)} first.")
-            case DockerFix(request):
-                ui.change_flow.request(request, (), on=ChangeCallbacks(ended=self._ended), always_ask=True)
+            case DockerFix(requests):
+                self._send(requests)
             case ShellFix() as fix:
                 try:
                     await self._in_shell(fix)
                 except (BackendError, OSError) as error:
                     ui.show_toast(f"{str(error).rstrip('.')}. Nothing was run.")
 
-    def _ended(self) -> None:
-        self.on_changed(None)
+    def _send(self, requests: Sequence[Request]) -> None:
+        """Plans each command once the one before has ended: it may need the network that the other creates."""
+        if requests:
+            on = ChangeCallbacks(ended=lambda: self._send(requests[1:]))
+            self.ui.change_flow.request(requests[0], (), on=on, always_ask=True)
+        else:
+            self.on_changed(None)
 
     async def _in_shell(self, fix: ShellFix) -> None:
         ui, changer = self.ui, self.ui.change_flow.changer

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
 from backends.api import ExecRequest, Interest
-from backends.model import Key, Kind, LinkState
+from backends.model import Key, Kind, LinkState, Snapshot, Task
 from backends.state.relations import relations
 from backends.trace.report import TraceReport
 from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, run_trace, shown
@@ -189,12 +189,17 @@ class TracePage(FactsPage):
             self.ui.hint("there is no result yet" if self._test.running else "nothing to fix")
             return
 
+        task = _task_of(self.ui.cluster.snapshot, self._source)
+        service = Key(Kind.SERVICE, task.service_id) if task is not None and task.service_id else None
+
         def is_shown() -> bool:
             place = self.ui.nav.location
             return (place.view, place.scope, place.argument) == ("trace", *ends)
 
         def on_changed(result: FixResult | None) -> bool:
-            if is_shown():
+            if is_shown() and service is not None and not _is_running(self.ui.cluster.snapshot, task):
+                self.ui.go(replace(self.location, scope=(service,)), replace=True)  # the fix has replaced the source
+            elif is_shown():
                 self._start_trace(result)
             elif self._report is report:
                 self._report = None  # so that the trace is repeated on return
@@ -234,3 +239,16 @@ class TracePage(FactsPage):
     @property
     def interest(self) -> Interest:
         return Interest(self.NEEDS)
+
+
+def _task_of(snapshot: Snapshot, key: Key | None) -> Task | None:
+    """Returns the task that ``key`` or its container is, if any."""
+    if key is None:
+        return None
+    container = snapshot.containers.get(key.id)
+    return snapshot.tasks.get(container.task_id if container is not None else key.id)
+
+
+def _is_running(snapshot: Snapshot, task: Task | None) -> bool:
+    current = snapshot.tasks.get(task.id) if task is not None else None
+    return current is not None and current.desired_state == "running"
