@@ -34,9 +34,13 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
     cut = {
         pair for pair, ports in lost.items() if len(ports) == sum(check[:2] == pair for check in measured.port_checks)
     }
+    total: list[NetworkFault] = []
     for source, target, within in grouped(cut, pairs):
         failed = {(*pair, port): result for pair in within for port, result in lost[pair].items()}
-        yield from _with_rules(view, _unreachable_fault(view, measured, source, target), failed)
+        total += _with_rules(view, _unreachable_fault(view, measured, source, target), failed)
+    yield from total
+    # A rule that cuts one direction also drops the replies of the other.
+    fixed = {(fault.fix, fault.fix_on) for fault in total if fault.fix}
     for port in dict.fromkeys(port for ports in lost.values() for port in ports):
         closed = {pair for pair, ports in lost.items() if port in ports and pair not in cut}
         for source, target, within in grouped(closed, pairs):
@@ -48,7 +52,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
                     for name, result in lost[pair].items()
                     if between.blocked_cause(name) is fault.cause
                 }
-                yield from _with_rules(view, fault, failed)
+                yield from (one for one in _with_rules(view, fault, failed) if (one.fix, one.fix_on) not in fixed)
     yield from _overlay_faults(view, measured, {frozenset(pair) for pair in lost})
 
 

@@ -29,13 +29,12 @@ def blocked_cause(port: str) -> FaultCause:
     return {"udp": FaultCause.VXLAN_BLOCKED, "": FaultCause.ENCRYPTION}.get(protocol, FaultCause.FIREWALL)
 
 
-def firewall_decision(view: NetworkState, node_id: str, checks: Iterable[PortCheck], size: int = 60) -> Decision:
+def firewall_decision(view: NetworkState, node_id: str, checks: Collection[PortCheck], size: int = 60) -> Decision:
     """Returns what a node's firewall does with the traffic of those ``checks`` that start or end there."""
     if node_id not in view.nodes:
         return Decision(FirewallOutcome.UNKNOWN)
-    checks = sorted(checks, key=lambda check: (view.address(check[0]), view.address(check[1])))
-    incoming = [(peer, port) for a, b, port in checks if b == node_id and (peer := view.address(a))]
-    outgoing = [(peer, port) for a, b, port in checks if a == node_id and (peer := view.address(b))]
+    incoming = sorted((peer, port) for a, b, port in checks if b == node_id and (peer := view.address(a)))
+    outgoing = sorted((peer, port) for a, b, port in checks if a == node_id and (peer := view.address(b)))
     return decide_peers(view.nodes[node_id], view.address(node_id), incoming, outgoing, size)
 
 

@@ -9,14 +9,16 @@ from ipaddress import ip_address, ip_interface
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.view import NetworkState
+from backends.firewall.decide import FirewallOutcome
 from backends.firewall.fixes import delete_command
+from backends.firewall.peers import decide_peers
 from backends.firewall.ruleset import Chain, RuleEffect
 from backends.firewall.walk import nat_target, parse
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
-from backends.swarm_ports import accept_command
+from backends.swarm_ports import accept_command, manager_port
 
 #: Kernel modules that swarm networking requires, and what needs each.
 _REQUIRED_MODULES = {
@@ -37,7 +39,8 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
     for swarm_node in view.snapshot.nodes.values():
         if swarm_node.state == "down":
             name, why = view.name(swarm_node.id), f": {swarm_node.message}" if swarm_node.message else ""
-            yield NetworkFault(FaultCause.NODE_DOWN, f"{name} is down{why}.", FaultLocation(name))
+            fault = NetworkFault(FaultCause.NODE_DOWN, f"{name} is down{why}.", FaultLocation(name))
+            yield _with_blocked_heartbeats(view, swarm_node.id, fault)
     for node_id, why in view.hung.items():
         name = view.name(node_id)
         message = f"The engine on {name} does not respond, so DNS fails in its containers."
@@ -65,6 +68,24 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 fix = command_line("ip link set", link.name, "master", bridge) if bridge else ""
                 hint = "a program such as NetworkManager took over the interface: tell it not to manage veth*"
                 yield node_fault(FaultCause.INTERFACE_TAKEN_OVER, name, message, fix, hint)
+
+
+def _with_blocked_heartbeats(view: NetworkState, node_id: str, fault: NetworkFault) -> NetworkFault:
+    """Adds the rule and its fix if a firewall keeps a node that is down from the managers' port."""
+    own = view.address(node_id)
+    managers = {
+        one.id: f"{manager_port(one)} tcp" for one in view.snapshot.nodes.values() if one.manager and one.id != node_id
+    }
+    for id in (*managers, node_id):
+        if id not in view.nodes or not own:
+            continue
+        incoming = [(view.seen_at(node_id) or own, managers[id])] if id in managers else []
+        outgoing = [(view.address(other), port) for other, port in managers.items() if id == node_id]
+        decision = decide_peers(view.nodes[id], view.address(id), incoming, outgoing)
+        if decision.outcome is FirewallOutcome.BLOCKS:
+            evidence = ("a firewall blocks its connection to a manager", *decision.evidence(view.name(id)))
+            return replace(fault, fix=decision.fix, fix_on=view.name(id), evidence=evidence)
+    return fault
 
 
 def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:

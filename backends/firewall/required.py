@@ -91,7 +91,7 @@ class NodeFirewall:
 
     def _closed(self, way: Traversal) -> list[Chain]:
         """Returns the base chains that deny by default, except for those of firewalld."""
-        peers = (_STRANGER, *dict.fromkeys(peer for peer, _ in self._traffic.incoming))
+        peers = (_STRANGER, *(peer for peer, _ in self._traffic.incoming[:1]))
         hits = (hit for peer in peers for hit in self._defaults(way, peer) if hit.visited[0].hook == way)
         return list(dict.fromkeys(hit.visited[0] for hit in hits if owner_of(hit.chain, hit.rule) != FIREWALLD))
 

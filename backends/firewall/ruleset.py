@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
@@ -46,7 +47,8 @@ def one_of(key: str, *values: str, negated: bool = False, mask: str = "") -> Rul
 
 def tcp_flags(names: str) -> str:
     """Converts ``syn,ack`` to the number ``18``."""
-    return str(sum(int(name, 16) if name[:2] == "0x" else _TCP_FLAGS.get(name, 0) for name in names.lower().split(",")))
+    words = names.lower().split(",")
+    return str(sum(int(word, 16) if re.fullmatch("0x[0-9a-f]+", word) else _TCP_FLAGS.get(word, 0) for word in words))
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
-from tests.lab import firewalls
+from tests.lab import firewalls, sample
 from tests.lab import lab as labs
+from tests.lab.engine_api import wait_for
 from tests.lab.firewalls import FIREWALLD, NFT, UFW
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.relay import CREATE, as_ops, slow
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
-from tests.lab.waiting import wait_for
 from tests.walk.test_headless_walk import objects, run
 
 pytestmark = [pytest.mark.lab, slow]
@@ -31,7 +31,7 @@ _RESET = {
     "nft add table inet host; nft delete table inet host",
     "ufw": "cp /usr/share/ufw/iptables/user*.rules /etc/ufw/; ufw default allow outgoing; "
     f"for port in 22/tcp {_PORTS}; do ufw allow $port; done; ufw reload",
-    "firewalld": "rm -f /etc/firewalld/zones/*; firewall-cmd --reload; "
+    "firewalld": "rm -f /etc/firewalld/zones/public.xml /etc/firewalld/zones/drop.xml; firewall-cmd --reload; "
     f"firewall-cmd --permanent $(printf -- '--add-port=%s ' {_PORTS}); firewall-cmd --reload",
 }
 
@@ -47,6 +47,8 @@ def swarm() -> Iterator[Lab]:
             list(pool.map(lambda name: firewalls.start(lab.nodes[name], _FIREWALLS[name]), _FIREWALLS))
         lab.wait_ready()
         lab.manager.run("rm", "-r", "/home/ops/.ssh")
+        lab.manager.docker(*CREATE, "--name", "web", "--mode", "global", BOX)  # the Swarm link borrows its image
+        wait_for(lambda: sample.running_tasks(lab.manager) == {"web": 3}, "the tasks", 60)
         yield lab
 
 
@@ -61,7 +63,9 @@ def shell(lab: Lab, node: str, script: str) -> None:
 
 def test_helper_containers_detect_each_firewall_and_find_nothing(swarm: Lab) -> None:
     def as_user(command: str) -> list[dict[str, Any]]:
-        return objects(subprocess.run(as_ops(swarm.manager, command, "--json"), capture_output=True, timeout=120))
+        done = subprocess.run(as_ops(swarm.manager, command, "--json"), capture_output=True, timeout=120)
+        assert b"skipped" not in done.stdout, done.stderr
+        return objects(done)
 
     detected = {one["node"]: (one["detected"], one["read"]) for one in as_user("firewall")}
     assert detected == {"plain": ("", True), "ufw": ("ufw", True), "firewalld": ("firewalld", True)}
@@ -112,6 +116,17 @@ def test_the_doctors_fix_works_and_survives_a_reload(swarm: Lab, node: str, faul
             assert findings(swarm) == []
     finally:
         shell(swarm, node, _RESET[node])
+
+
+def test_a_node_that_is_down_gets_the_fix_for_the_managers_firewall(swarm: Lab) -> None:
+    swarm.manager.run("iptables", "-I", "INPUT", "-s", swarm.nodes["ufw"].address, "-j", "DROP")
+    try:
+        wait_for(lambda: "ufw" not in swarm.ready_nodes(), "the node to be down", 60)
+        (down,) = (one for one in findings(swarm) if one["cause"] == "node-down")
+        shell(swarm, down["fix_on"], down["fix"])
+        wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
+    finally:
+        shell(swarm, "plain", _RESET["plain"])
 
 
 _DENY_ALL = {

@@ -127,13 +127,41 @@ _MORE_IPTABLES = [
     (IN, "iptables -A INPUT -m length --length 1000: -j DROP", ""),
     (IN, "iptables -A INPUT -p tcp ! --syn -m state --state NEW -j DROP", ""),
     (IN, "iptables -A INPUT -p tcp --sport 1024: -i eth+ -m addrtype --dst-type LOCAL -j DROP", "iptables"),
-    (IN, f"iptables -t mangle -A INPUT {_WEB} -j MARK --set-mark 4; iptables -A INPUT -m mark --mark 4/4 -j DROP", "iptables"),
-    (IN, f"iptables -t raw -A PREROUTING {_WEB} -j NOTRACK; iptables -A INPUT -m state ! --state NEW,ESTABLISHED -j DROP", "iptables"),
+    (
+        IN,
+        f"iptables -t mangle -A INPUT {_WEB} -j MARK --set-mark 4; iptables -A INPUT -m mark --mark 4/4 -j DROP",
+        "iptables",
+    ),
+    (
+        IN,
+        f"iptables -t raw -A PREROUTING {_WEB} -j NOTRACK; "
+        "iptables -A INPUT -m state ! --state NEW,ESTABLISHED -j DROP",
+        "iptables",
+    ),
     (IN, "iptables -N a; iptables -N b; iptables -A INPUT -j a; iptables -A a -g b; iptables -A a -j DROP", ""),
-    (IN, "iptables -N a; iptables -A INPUT -j a; iptables -A a -s 10.9.0.0/16 -j RETURN; iptables -A a -j DROP", "iptables"),
-    (IN, "ipset create s hash:net; ipset add s 10.1.0.0/16; iptables -A INPUT -m set --match-set s src -j DROP", "iptables"),
-    (IN, "ipset create s hash:ip,port; ipset add s 10.1.0.2,80; iptables -A INPUT -m set ! --match-set s src,dst -j DROP", ""),
-    (IN, f"iptables -t nat -A PREROUTING {_WEB} -j REDIRECT --to-ports 81; iptables -A INPUT -p tcp --dport 81 -j DROP; iptables -t nat -I PREROUTING -s 10.1.0.2 -j RETURN", ""),
+    (
+        IN,
+        "iptables -N a; iptables -A INPUT -j a; iptables -A a -s 10.9.0.0/16 -j RETURN; iptables -A a -j DROP",
+        "iptables",
+    ),
+    (
+        IN,
+        "ipset create s hash:net; ipset add s 10.1.0.0/16; iptables -A INPUT -m set --match-set s src -j DROP",
+        "iptables",
+    ),
+    (
+        IN,
+        "ipset create s hash:ip,port; ipset add s 10.1.0.2,80; "
+        "iptables -A INPUT -m set ! --match-set s src,dst -j DROP",
+        "",
+    ),
+    (
+        IN,
+        f"iptables -t nat -A PREROUTING {_WEB} -j REDIRECT --to-ports 81; "
+        "iptables -A INPUT -p tcp --dport 81 -j DROP; "
+        "iptables -t nat -I PREROUTING -s 10.1.0.2 -j RETURN",
+        "",
+    ),
     (OUT, "iptables -t mangle -A POSTROUTING -d 10.2.0.2 -j DROP", "iptables"),
     (OUT, "iptables -A OUTPUT -m owner --uid-owner 0 -j REJECT", "iptables"),
     (FORWARD, "iptables -A FORWARD -p tcp -m conntrack --ctorigdstport 80 --ctdir ORIGINAL -j DROP", "iptables"),
@@ -142,7 +170,7 @@ _MORE_IPTABLES = [
     (BRIDGE, "ebtables -A FORWARD -p IPv4 --ip-proto tcp --ip-dport 80 -j DROP", "ebtables"),
     (BRIDGE, "ebtables -A FORWARD -i ! a -p IPv4 --ip-proto tcp --ip-dport 80 -j DROP", ""),
     (BRIDGE, "ebtables -P FORWARD DROP; ebtables -A FORWARD -p ARP -j ACCEPT", "ebtables"),
-]  # fmt: skip
+]
 
 
 def _nft(rules: str, hook: str = "input", family: str = "inet", policy: str = "accept", more: str = "") -> str:
@@ -160,11 +188,27 @@ _NFTABLES = [
     (IN, _nft("ip saddr != 10.0.0.0/8 drop; udp dport != 53 drop; tcp dport > 80 drop; tcp dport < 80 drop"), ""),
     (IN, _nft("tcp dport >= 80 tcp flags & (syn|ack) == syn drop"), "nftables"),
     (IN, _nft("tcp flags != syn / fin,syn,rst,ack ct state new drop; tcp flags fin,rst ct state new drop"), ""),
-    (IN, _nft("ct state vmap { established : accept, new : jump u }", more="chain u { tcp dport vmap { 80 : drop }; }"), "nftables"),
+    (
+        IN,
+        _nft("ct state vmap { established : accept, new : jump u }", more="chain u { tcp dport vmap { 80 : drop }; }"),
+        "nftables",
+    ),
     (IN, _nft("ip saddr @s drop", more=f"set s {{ type ipv4_addr; elements = {{ {_MANY} }}; }}"), "nftables"),
     (IN, _nft(f"ip saddr {{ {_MANY} }} accept", policy="drop"), ""),
-    (IN, _nft("ip saddr . tcp dport vmap @m", policy="drop", more="map m { type ipv4_addr . inet_service : verdict; elements = { 10.1.0.2 . 80 : accept }; }"), ""),
-    (IN, _nft("ip saddr @s drop", more="set s { type ipv4_addr; flags timeout; elements = { 10.1.0.2 timeout 1h }; }"), "nftables"),
+    (
+        IN,
+        _nft(
+            "ip saddr . tcp dport vmap @m",
+            policy="drop",
+            more="map m { type ipv4_addr . inet_service : verdict; elements = { 10.1.0.2 . 80 : accept }; }",
+        ),
+        "",
+    ),
+    (
+        IN,
+        _nft("ip saddr @s drop", more="set s { type ipv4_addr; flags timeout; elements = { 10.1.0.2 timeout 1h }; }"),
+        "nftables",
+    ),
     (IN, _nft('iifname "eth*" fib daddr type local meta mark set 5; meta mark & 1 == 1 drop'), "nftables"),
     (IN, _nft("numgen random mod 2 <= 1 counter drop"), "nftables"),
     (IN, _nft("tcp dport 80 drop", "ingress device eth0", "netdev"), "nftables"),
@@ -178,7 +222,7 @@ _NFTABLES = [
     (FORWARD, _nft("iif lo accept", "forward", policy="drop"), "nftables"),
     (BRIDGE, _nft("iifname a tcp dport 80 drop", "forward", "bridge"), "nftables"),
     (BRIDGE, _nft("ether type arp accept", "forward", "bridge", "drop"), "nftables"),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(

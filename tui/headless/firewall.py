@@ -11,6 +11,7 @@ from backends.faults.view import NetworkState, read
 from backends.firewall.required import FORMATS, NodeFirewall, required_traffic
 from backends.model import Kind
 from backends.probe import responses
+from backends.probe.one_shot import OneShotProbes
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.probes import inaccessible_nodes
@@ -35,7 +36,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise UsageError(f"unknown node {args.node}; see dnet-tui nodes")
     # The ingress network's peers are the addresses of the data path.
     ready = [id for id, node in snapshot.nodes.items() if node.state == "ready"]
-    view = await read(cluster, ready, [network for network in snapshot.networks.values() if network.ingress])
+    probes = OneShotProbes(cluster.inside, snapshot.node_name)
+    view = await read(cluster, ready, [one for one in snapshot.networks.values() if one.ingress], inside=probes)
     addresses = {id: _addresses(view, id) for id in sorted(snapshot.nodes, key=name)}
     for id in chosen:
         node = view.nodes.get(id, responses.NodeNetState())
@@ -57,7 +59,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     unplaced = [name(id) for id, own in addresses.items() if not own]
     for text in unplaced:
         plain.print_message(f"{text}: its address is unknown, so no rule admits it")
-    missing = inaccessible_nodes((view.access[id] for id in chosen if id in view.access), snapshot)
+    missing = inaccessible_nodes((probes.outcome(view.access[id]) for id in chosen if id in view.access), snapshot)
     plain.print_skipped(missing, args.json, cluster)
     is_guessed = not args.format and any(id not in view.nodes for id in chosen)
     return 3 if unplaced or is_guessed else 0

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import permutations
 
 import pytest
+from msgspec import structs
 
 from backends.doctor.connectivity import faults
 from backends.doctor.measure import Measurements
-from backends.faults.between import undecrypted
+from backends.faults.between import open_ports, undecrypted
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.faults.node import unblock_commands
+from backends.faults.node import faults as node_faults
 from backends.faults.view import NetworkState
-from backends.model import Network, Node, Snapshot
+from backends.model import EngineInfo, Network, Node, Snapshot
 from backends.probe import responses
 
 DATA, GOSSIP = "4789 udp", ("7946 udp", "7946 tcp")
@@ -126,12 +128,46 @@ def test_dead_overlay_with_open_ports_is_one_finding() -> None:
     ]
 
 
-@pytest.mark.parametrize(("source", "expected"), [("10.0.0.10", 1), ("10.0.0.1", 0)])
+@pytest.mark.parametrize(("source", "expected"), [("10.0.0.1/", True), ("10.0.0.10/", False)])
 def test_a_rule_for_a_longer_address_is_not_deleted(source, expected):
-    assert (
-        len(unblock_commands(view(rules=DROP.replace("10.0.0.1/", "10.0.0.10/")).nodes["two"].rules, DATA, source))
-        == expected
+    assert bool(open_ports(view(rules=DROP.replace("10.0.0.1/", source)), "one", "two", DATA)) == expected
+
+
+def test_a_rule_of_the_sender_is_fixed_there() -> None:
+    rules = "*filter\n:OUTPUT DROP [0:0]\n"
+    (fault,) = faults(view(rules=rules), measured({("two", "one", DATA): "Operation not permitted"}))
+    assert (fault.fix, fault.fix_on) == ("iptables -I OUTPUT -p udp -d 10.0.0.1 --dport 4789 -j ACCEPT", "two")
+
+
+def test_no_fix_is_guessed_if_no_rule_blocks() -> None:
+    (fault,) = faults(view(), measured({("one", "two", DATA): "filtered"}))
+    assert (fault.cause, fault.fix) == (FaultCause.VXLAN_BLOCKED, "")
+
+
+def test_nodes_with_the_same_firewall_share_a_fix_that_admits_only_nodes() -> None:
+    state = view(rules="*filter\n:INPUT DROP [0:0]\n")
+    nodes = {id: structs.replace(one, firewall=state.nodes["two"].firewall) for id, one in state.nodes.items()}
+    (fault,) = faults(
+        replace(state, nodes=nodes), measured({(*pair, DATA): "filtered" for pair in permutations(NODES, 2)})
     )
+    assert fault.fix_on == "each of them"
+    assert fault.fix.split("; ") == [
+        f"iptables -I INPUT -p udp -s 10.0.0.{at} --dport 4789 -j ACCEPT" for at in (1, 2, 3)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("firewall", "is_lost"),
+    [
+        (responses.Rules(), True),
+        (responses.Rules(nftables="table ip docker-bridges {\nchain filter-FORWARD {\n}\n}\n"), False),
+        (responses.Rules(unread=("the nftables table ip docker-bridges: nft is not installed",)), False),
+    ],
+)
+def test_loss_of_the_nftables_backends_table(firewall: responses.Rules, is_lost: bool) -> None:
+    snapshot = Snapshot(engines={"two": EngineInfo(id="two", name="two", firewall="nftables")})
+    state = NetworkState(snapshot, nodes={"two": responses.NodeNetState(firewall=firewall)})
+    assert [one.cause for one in node_faults(state)] == [FaultCause.DOCKER_RULES_LOST] * is_lost
 
 
 @pytest.mark.parametrize("value", ["", "true", "false"])

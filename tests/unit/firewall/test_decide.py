@@ -1,0 +1,138 @@
+"""Which rule blocks a packet, whose it is, and its fix. ``test_firewall_kernel_lab`` compares this with the kernel."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from backends.firewall.decide import FirewallOutcome, decide
+from backends.firewall.packet import FirewallPacket, Traversal
+from backends.probe.responses import Rules
+
+FIREWALLD = (Path(__file__).parent / "data/firewalld-2.5.nft").read_text()
+VXLAN = FirewallPacket(Traversal.INPUT, "udp", "10.0.0.1", "10.0.0.2", 0, 4789, in_interface="eth0", is_one_way=True)
+WEB = FirewallPacket(Traversal.FORWARD, "tcp", "10.0.0.1", "10.0.0.2", 0, 8080, 60, "eth0", "docker0")
+DROP = "-p udp -m udp --dport 4789 -j DROP"
+ADMIT = "iptables -I INPUT -p udp -s 10.0.0.1 --dport 4789 -j ACCEPT"
+
+
+def table(name: str, *rules: str, policy: str = "ACCEPT", packets: int = 0) -> str:
+    """Each rule starts with its chain."""
+    chains = {"INPUT": policy, **{rule.split()[0]: policy if rule.split()[0].isalpha() else "-" for rule in rules}}
+    lines = (*(f":{one} {what} [0:0]" for one, what in chains.items()), *(f"[{packets}:0] -A {one}" for one in rules))
+    return "\n".join((f"*{name}", *lines, "COMMIT", ""))
+
+
+def saved(*rules: str, policy: str = "ACCEPT", packets: int = 0, ufw: str = "") -> Rules:
+    return Rules(iptables={"iptables": table("filter", *rules, policy=policy, packets=packets)}, ufw=ufw)
+
+
+def native(*rules: str, name: str = "t", more: str = "") -> Rules:
+    body = "".join(f"{rule} # handle {number}\n" for number, rule in enumerate(rules, 2))
+    hook = "type filter hook input priority filter; policy accept;"
+    return Rules(nftables=f"table inet {name} {{ # handle 1\n{more}chain c {{ # handle 1\n{hook}\n{body}}}\n}}\n")
+
+
+def test_firewalld_gets_a_rich_rule_in_the_packets_zone() -> None:
+    decision = decide(Rules(nftables=FIREWALLD), VXLAN)
+    rule = "--add-rich-rule=rule family=ipv4 source address=10.0.0.1 port port=4789 protocol=udp accept"
+    assert (decision.outcome, decision.action, decision.owner) == (FirewallOutcome.BLOCKS, "rejects", "firewalld")
+    assert [shlex.split(line) for line in decision.fix.split("; ")] == [
+        ["firewall-cmd", "--zone=public", rule],
+        ["firewall-cmd", "--permanent", "--zone=public", rule],
+    ]
+
+
+@pytest.mark.parametrize("change", [{"protocol": "tcp", "port": 22}, {"protocol": "icmp"}, {"is_reply": True}])
+def test_firewalld_accepts_what_its_zone_allows(change: dict) -> None:
+    assert decide(Rules(nftables=FIREWALLD), replace(VXLAN, **change)).outcome is FirewallOutcome.ACCEPTS
+
+
+def test_ufw_deletes_its_deny_rule_and_then_allows_the_peer() -> None:
+    file = "### tuple ### deny any 4789 0.0.0.0/0 any 0.0.0.0/0 in\n-A ufw-user-input -p udp --dport 4789 -j DROP\n"
+    chains = ("INPUT -j ufw-before-input", "ufw-before-input -j ufw-user-input", f"ufw-user-input {DROP}")
+    assert decide(saved(*chains, policy="DROP", ufw=file), VXLAN).fix == (
+        "ufw delete deny from any to any port 4789; ufw allow from 10.0.0.1 to any port 4789 proto udp"
+    )
+
+
+@pytest.mark.parametrize(
+    ("rules", "fix"),
+    [
+        ([DROP], f"iptables -D INPUT {DROP}"),
+        ([f"-s 10.0.0.3/32 {DROP.replace('DROP', 'ACCEPT')}", DROP], ADMIT),
+        ([f"! -s 10.0.0.3/32 {DROP}"], ADMIT),
+        (["-s 10.0.0.0/8 -j DROP"], ADMIT),
+        (["-j REJECT"], ADMIT),
+        ([f"-s 10.0.0.10/32 {DROP}"], ""),
+    ],
+)
+def test_only_a_narrow_rule_is_deleted(rules: list[str], fix: str) -> None:
+    assert decide(saved(*(f"INPUT {rule}" for rule in rules)), VXLAN).fix == fix
+
+
+@pytest.mark.parametrize(
+    ("before", "outcome", "packets"),
+    [(None, FirewallOutcome.MAY_BLOCK, 0), (2, FirewallOutcome.BLOCKS, 3), (5, FirewallOutcome.ACCEPTS, 0)],
+)
+def test_counters_settle_a_match_that_cannot_be_evaluated(
+    before: int | None, outcome: FirewallOutcome, packets: int
+) -> None:
+    rule = "INPUT -m statistic --mode random --probability 0.5 -j DROP"
+    decision = decide(saved(rule, packets=5), VXLAN, None if before is None else saved(rule, packets=before))
+    assert (decision.outcome, decision.packets) == (outcome, packets)
+
+
+@pytest.mark.parametrize(
+    "rules",
+    [
+        native("limit rate 5/second accept", "drop"),
+        native("ether saddr . ip saddr @s drop"),
+        native("ip saddr @big drop", more="set big { # handle 9\ntype ipv4_addr\nelements = { ? }\n}\n"),
+        saved("INPUT -m set --match-set unread src -j DROP"),
+    ],
+)
+def test_an_unknown_match_is_never_certain(rules: Rules) -> None:
+    assert decide(rules, VXLAN).outcome is FirewallOutcome.MAY_BLOCK
+
+
+def test_unread_rules_do_not_count_as_open() -> None:
+    decision = decide(Rules(unread=("the nftables table inet t: nft is not installed",)), VXLAN)
+    assert decision.outcome is FirewallOutcome.UNKNOWN
+    assert "nft is not installed" in decision.note
+
+
+def test_filter_rules_see_the_destination_after_dnat() -> None:
+    nat = table("nat", "PREROUTING -j DOCKER-X", "DOCKER-X -p tcp --dport 8080 -j DNAT --to-destination 172.17.0.2:80")
+    rules = table("filter", "FORWARD -p tcp --dport 8080 -j DROP", "FORWARD -p tcp --dport 80 -j REJECT")
+    decision = decide(Rules(iptables={"iptables": nat + rules}), WEB)
+    assert (decision.action, decision.rewritten) == ("rejects", ("172.17.0.2", 80))
+    assert decision.rewrite is not None
+    assert (decision.rewrite.owner, decision.rewrite.fix) == ("Docker", "")
+
+
+@pytest.mark.parametrize(
+    ("rule", "owner"),
+    [("! -i docker0 -o docker0 -j DROP", "Docker"), ("-p tcp -m tcp --dport 8080 -j DROP", "iptables")],
+)
+def test_dockers_own_rules_get_no_fix(rule: str, owner: str) -> None:
+    decision = decide(saved("FORWARD -j DOCKER-X", f"DOCKER-X {rule}"), WEB)
+    assert (decision.owner, bool(decision.fix)) == (owner, owner != "Docker")
+
+
+@pytest.mark.parametrize(
+    "rules", [native("udp dport 4789 drop", name="t;flush"), saved("INPUT -p udp --dport 4789 -j DROP --modp=/x")]
+)
+def test_no_fix_is_built_from_text_that_its_program_would_interpret(rules: Rules) -> None:
+    decision = decide(rules, VXLAN)
+    assert (decision.outcome, decision.fix) == (FirewallOutcome.BLOCKS, "")
+
+
+@pytest.mark.parametrize(
+    "rule", ["ip saddr", "tcp dport {", "ip saddr . ", "jump", "jump c", "tcp flags & 0xzz", "vmap { : }"]
+)
+def test_a_malformed_rule_does_not_hide_the_next(rule: str) -> None:
+    assert decide(native(rule, "drop"), VXLAN).outcome in (FirewallOutcome.BLOCKS, FirewallOutcome.MAY_BLOCK)
