@@ -12,7 +12,10 @@ class Opening(NamedTuple):
     """Traffic to admit. An empty address, or a port of 0, stands for any."""
 
     protocol: str
-    """``tcp``, ``udp``, ``sctp``, ``esp``, ``icmp`` or ``arp``; ``established`` for the replies of all connections."""
+    """``tcp``, ``udp``, ``sctp``, ``esp``, ``icmp`` or ``arp``.
+
+    ``established`` stands for the replies of all connections, and ``discovery`` for IPv6 neighbour discovery.
+    """
     source: str = ""
     destination: str = ""
     port: int = 0
@@ -51,6 +54,8 @@ def nft_rule(opening: Opening) -> list[str]:
     protocol, family = opening.ip_protocol, "ip6" if opening.is_ipv6 else "ip"
     if protocol == "established":
         return ["ct", "state", "established,related", "accept"]
+    if protocol == "discovery":
+        return ["icmpv6", "type", "{ nd-neighbor-solicit, nd-neighbor-advert }", "accept"]
     if protocol == "arp":
         return [*_given(("arp saddr ip", opening.source), ("arp daddr ip", opening.destination)), "accept"]
     addresses = _given((f"{family} saddr", opening.source), (f"{family} daddr", opening.destination))

@@ -47,6 +47,8 @@ def remedy(hit: RuleHit, ufw_rules: str) -> RuleFix:
 def _opening(hit: RuleHit) -> Opening:
     """Returns the least traffic to admit. The namespace's own address is left open."""
     packet = hit.packet
+    if packet.is_discovery:
+        return Opening("discovery")
     if packet.is_reply and hit.is_tracked:
         return Opening("established")
     source = "" if packet.traversal is Traversal.OUTPUT else packet.source
@@ -84,6 +86,10 @@ def insert_command(chain: Chain, opening: Opening) -> str:
     """Returns the command that admits traffic at the top of a chain. An accept in another table would not help."""
     if chain.program == "nft":
         return insert_words(chain, *commands.nft_rule(opening))
+    if opening.protocol == "discovery":
+        is_bridge = chain.family == "bridge"
+        match = "-p IPv6 --ip6-proto ipv6-icmp --ip6-icmp-type" if is_bridge else "-p ipv6-icmp --icmpv6-type"
+        return "; ".join(insert_words(chain, *match.split(), kind, "-j", "ACCEPT") for kind in ("135", "136"))
     if chain.family != "bridge":
         return insert_words(chain, *commands.iptables_rule(opening))
     if opening.protocol == "arp":
@@ -178,7 +184,11 @@ def _firewalld(hit: RuleHit) -> RuleFix:
         return RuleFix(FIREWALLD, tuple(commands.firewall_cmd(where, f"--remove-forward-port={forward}")))
     if hook == "prerouting" and rule.tests(OPAQUE):
         return RuleFix(FIREWALLD, note="this is the reverse path filter, IPv6_rpfilter in firewalld.conf")
-    if not where or opening.protocol == "established" or rule.effect not in (RuleEffect.DROP, RuleEffect.REJECT):
+    if (
+        not where
+        or opening.protocol in ("established", "discovery")
+        or rule.effect not in (RuleEffect.DROP, RuleEffect.REJECT)
+    ):
         return RuleFix(FIREWALLD, note=listing)
     if hook != "forward" or is_policy:
         note = f"this overrides a rule that denies: {listing}" if is_explicit else ""

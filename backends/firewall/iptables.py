@@ -44,13 +44,14 @@ _OPTIONS = {
     "daddr_type": "--dst-type",
     "length": "--length",
     "icmp_type": "--icmp-type --icmpv6-type",
+    "hop_limit": "--hl-eq",
     "pkttype": "--pkt-type",
 }
 _KEYS = {option: key for key, options in _OPTIONS.items() for option in options.split()}
 #: Modules that match every packet unless they have options.
 _PLAIN_MODULES = frozenset(
     {"tcp", "udp", "icmp", "icmp6", "esp", "multiport", "iprange", "conntrack", "state", "addrtype", "physdev"}
-    | {"length", "mark", "set", "comment", "pkttype"}
+    | {"length", "mark", "set", "comment", "pkttype", "hl"}
 )
 #: Options of targets in ebtables and arptables, and options that test nothing.
 _IGNORED = frozenset({"--comment", "--h-length", "--h-type", "--log", "--log-level", "--log-prefix"})

@@ -70,6 +70,7 @@ def facts(packet: FirewallPacket, original: FirewallPacket, *, is_tracked: bool 
         "length": exactly(packet.size),
         "flags": exactly(18 if is_reply else 2),
         "icmp_type": frozenset({"any", "255", echo, f"{echo}/0", "echo-reply" if is_reply else "echo-request"}),
+        "icmp_code": frozenset({"0", "no-route", "net-unreachable"}),  # nft's names for 0
         "arp_operation": frozenset({"reply" if is_reply else "request"}),
         "pkttype": None if family == "arp" else frozenset({"host", "unicast"}),
         "direction": frozenset({"reply" if is_reply else "original"}),
@@ -78,6 +79,21 @@ def facts(packet: FirewallPacket, original: FirewallPacket, *, is_tracked: bool 
     if not is_reply:
         found |= {"original_saddr": found["saddr"], "original_sport": found["sport"]}
         found |= {"original_daddr": _address(original.destination), "original_dport": exactly(original.port)}
+    return found | _discovery(packet) if packet.is_discovery else found
+
+
+def _discovery(packet: FirewallPacket) -> dict[str, PacketFact]:
+    """Returns how neighbour discovery differs from an echo."""
+    number, name = ("136", "nd-neighbor-advert") if packet.is_reply else ("135", "nd-neighbor-solicit")
+    found: dict[str, PacketFact] = {
+        "icmp_type": frozenset({"any", number, f"{number}/0", name}),
+        "state": {one: one == "untracked" for one in (*_STATES, "dnat", "snat")},
+        "hop_limit": exactly(255),
+    }
+    if not packet.is_reply and (target := _address(packet.destination)):
+        found["daddr"] = IPv6Address("ff02::1:ff00:0") + (int(target) & 0xFFFFFF)
+        found["daddr_type"] = {one: one == "multicast" for one in (*_ADDRESS_TYPES, "local", "unicast")}
+        found["pkttype"] = frozenset({"multicast"})
     return found
 
 

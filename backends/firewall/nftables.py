@@ -48,10 +48,12 @@ _EXPRESSIONS = {
     "daddr_type": "fib daddr type,fib daddr . iif type",
     "length": "meta length,ip length",
     "icmp_type": "icmp type,icmpv6 type",
+    "icmp_code": "icmp code,icmpv6 code",
+    "hop_limit": "ip6 hoplimit",
     "pkttype": "meta pkttype",
     "mark": "meta mark",
     "arp_operation": "arp operation",
-    OPAQUE: "udp length,ip ttl,ip dscp,ip frag-off,ip6 hoplimit,ip6 length,icmp code,icmpv6 code,esp spi,ct mark",
+    OPAQUE: "udp length,ip ttl,ip dscp,ip frag-off,ip6 length,esp spi,ct mark",
 }
 _KEYS = {tuple(text.split()): key for key, texts in _EXPRESSIONS.items() for text in texts.split(",")}
 #: What a header's expression requires of the packet.

@@ -45,6 +45,8 @@ class FirewallPacket:
     bridge_netfilter: bool = False
     is_one_way: bool = False
     """True if the packet gets no reply, like one of VXLAN. A fix then need not admit one."""
+    is_discovery: bool = False
+    """True if an ICMPv6 packet is a neighbour solicitation for ``destination``, or as a reply an advertisement."""
 
     def reply(self) -> FirewallPacket:
         """Returns the reply on its way back through the same namespace."""

@@ -137,7 +137,7 @@ class PacketWalk:
         self._visited: list[Chain] = []
         self._candidates: list[RuleHit] = []
         for stage in _stages(packet):
-            is_translated = packet.is_reply
+            is_translated = packet.is_reply or packet.is_discovery
             for chain in sorted((one for one in chains if _hooks_into(one, stage)), key=_order):
                 if not (chain.is_nat and (is_translated or not self._is_tracked)):
                     self._base_chain(chain, stage)

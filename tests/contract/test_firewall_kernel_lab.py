@@ -88,16 +88,19 @@ class ThreeHops:
         }[way]
 
 
-def check(way: Traversal, script: str, owner: str) -> Decision:
+def check(way: Traversal, script: str, owner: str, *, is_discovery: bool = False) -> Decision:
     """Asserts that the rules of ``script`` block exactly if ``owner`` is given, and that the fix then works."""
     require_lab()
     with contextlib.ExitStack() as stack:
         path = ThreeHops(stack, 6 if "ip6" in script else 4, bridged=way is Traversal.BRIDGE)
         place = {Traversal.INPUT: path.server, Traversal.OUTPUT: path.client}.get(way, path.router)
         place.run(script)
+        if is_discovery:
+            path.router.run("ip -6 neigh flush dev b")
         before = place.rules()
         assert path.connects(0.2 if owner else 5) == (not owner)
-        decision = decide(place.rules(), path.packet(way), before)
+        packet = replace(path.packet(way), protocol="icmp", is_discovery=True) if is_discovery else path.packet(way)
+        decision = decide(place.rules(), packet, before)
         assert (decision.outcome, decision.owner) == (
             FirewallOutcome.BLOCKS if owner else FirewallOutcome.ACCEPTS,
             owner,
@@ -242,3 +245,11 @@ def test_nftables(way: Traversal, script: str, owner: str, tmp_path: Path, monke
     wrapper.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     assert bool(check(way, script, owner).fix) == bool(owner)
+
+
+@slow
+@pytest.mark.parametrize("owner", ["iptables", ""])
+def test_neighbour_discovery(owner: str) -> None:
+    admit = "ip6tables -A INPUT -p icmpv6 --icmpv6-type 135 -m hl --hl-eq 255 -j ACCEPT"
+    script = f"ip6tables -P INPUT DROP; ip6tables -A INPUT -p tcp -j ACCEPT; {'true' if owner else admit}"
+    assert bool(check(IN, script, owner, is_discovery=True).fix) == bool(owner)

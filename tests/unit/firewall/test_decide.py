@@ -51,6 +51,13 @@ def test_firewalld_accepts_what_its_zone_allows(change: dict) -> None:
     assert decide(Rules(nftables=FIREWALLD), replace(VXLAN, **change)).outcome is FirewallOutcome.ACCEPTS
 
 
+def test_neighbour_discovery_is_neither_an_echo_nor_tracked() -> None:
+    packet = replace(VXLAN, protocol="icmp", source="fd00::1", destination="fd00::2", is_discovery=True)
+    rules = ("icmpv6 type echo-request accept", "ct state new,established accept", "drop")
+    assert "nd-neighbor-solicit" in decide(native(*rules), packet).fix
+    assert decide(native("icmpv6 type nd-neighbor-solicit accept", *rules), packet).outcome is FirewallOutcome.ACCEPTS
+
+
 def test_ufw_deletes_its_deny_rule_and_then_allows_the_peer() -> None:
     file = "### tuple ### deny any 4789 0.0.0.0/0 any 0.0.0.0/0 in\n-A ufw-user-input -p udp --dport 4789 -j DROP\n"
     chains = ("INPUT -j ufw-before-input", "ufw-before-input -j ufw-user-input", f"ufw-user-input {DROP}")

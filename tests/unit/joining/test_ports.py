@@ -60,6 +60,22 @@ async def test_blocked_ports_are_reported_with_direction() -> None:
         ("w1", 7946, "tcp", True),
         ("w1", 4789, "udp", False),
     }
+    # AND each rule is deleted on its own machine
+    assert {(fix.node, fix.command) for fix in results.fixes} == {
+        ("", "iptables -D INPUT -p udp -m udp --dport 7946 -j DROP"),
+        ("", "iptables -D INPUT -p tcp -m tcp --dport 7946 -j DROP"),
+        ("w1", "iptables -D INPUT -s 10.0.0.9/32 -p udp -m udp --dport 4789 -j DROP"),
+    }
+
+
+async def test_without_its_rules_a_machines_firewall_admits_all_nodes() -> None:
+    net = FakeNet()
+    net.blocked |= {("", "10.0.0.9", "tcp", 7946)}
+    new = PortEnd("new", "10.0.0.9", None, Facts(firewall="ufw"))
+    results = await check_ports(new, [end("m1", "10.0.0.1", net)], others=["10.0.0.5"])
+    assert [fix.command.split("; ") for fix in results.fixes] == [
+        [f"ufw allow from {address} to any port 7946 proto tcp" for address in ("10.0.0.1", "10.0.0.5")]
+    ]
 
 
 async def test_node_without_shell_gives_unknown_results() -> None:
