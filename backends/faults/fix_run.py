@@ -80,9 +80,9 @@ async def run_fix(changer: Changer, fix: ShellFix, method: PrivilegeMethod) -> F
     entry, started = entry_for(changer, fix), time.monotonic()
     await changer.journal.record_start(entry)
     result = await _execute(changer.cluster, fix, method)
-    status = ChangeStatus.DONE if result.code == 0 else ChangeStatus.REFUSED
-    if result.started and result.code is None:
-        status = ChangeStatus.UNKNOWN
+    status = ChangeStatus.FAILING if result.code else ChangeStatus.DONE
+    if result.code is None:
+        status = ChangeStatus.UNKNOWN if result.started else ChangeStatus.REFUSED
     detail = f"{result.summary}\n{result.output[-_MAX_JOURNALED:]}".strip()
     with contextlib.suppress(OSError):  # the first entry stays, without an outcome
         changer.journal.append(entry.ended(status, detail, time.monotonic() - started))

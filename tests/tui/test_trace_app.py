@@ -52,3 +52,21 @@ async def test_t_on_a_published_port_asks_where_packets_come_from() -> None:
         await until(pilot, shows(app, "There is no service, task, container or node nobody."))
         await pilot.press("ctrl+u", *"worker-2", "enter")
         await until(pilot, shows(app, " reachable"))
+
+
+async def test_misspelled_name_is_traced_and_the_demo_only_plans_a_shell_fix() -> None:
+    app = app_at(Location("services", filter="webapp1"))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "hshar/webapp"))
+        # WHEN a name is typed that nothing has THEN the near one is suggested, and there is nothing to run
+        await pilot.press("T", *"mysq1:3306", "enter")
+        await until(pilot, shows(app, "Did you mean mysql?"))
+        await pilot.press("f")
+        await until(pilot, shows(app, "Nothing was run"))
+        # WHEN the fix of a firewall rule is chosen THEN its plan has no button that runs it
+        await pilot.press(":", *"trace webapp1 MySQL.:3306", "enter")
+        await until(pilot, shows(app, "vxlan-blocked"))
+        await pilot.press("f")
+        await until(pilot, shows(app, "The demo's nodes are simulated"))
+        assert "Run the fix on " in screen_text(app)
+        assert "y run" not in screen_text(app)

@@ -51,6 +51,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             result = await settle(cluster, everywhere, args.timeout)
         source = resolve_name(result.snapshot, first[0], KINDS, result.skipped) if first else None
         report = await run_trace(cluster, source, to)
+    except (IndexError, KeyError):
+        raise  # a bug, not a message for the user
     except LookupError as error:
         raise UsageError(str(error.args[0])) from None
     except NotFound as error:

@@ -108,11 +108,11 @@ class TracePage(FactsPage):
         try:
             await self._containers_listed()
             self._report = await run_trace(self.ui.cluster, self._source, self.location.argument, prepare)
-        except LookupError as error:
+        except Exception as error:
+            if isinstance(error, IndexError | KeyError) or not isinstance(error, LookupError):
+                self._problem = "The trace failed; the log file has the details."
+                raise
             self._problem = str(error.args[0])
-        except Exception:
-            self._problem = "The trace failed; the log file has the details."
-            raise
         finally:
             if self.is_mounted:
                 self._show(keep=False)
