@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from backends.change.cli.words import separate_commands
 from backends.change.line import parse_line
-from backends.change.predict.quorum import is_manager, is_reachable, votes
+from backends.change.predict.quorum import is_manager, votes
 from backends.change.request import Request, render
 from backends.faults.fault import NetworkFault
 from backends.model import Key, Snapshot
@@ -179,7 +179,7 @@ def _shell_fix(fix: ShellFix, commands: list[str], snapshot: Snapshot) -> ShellF
         f"dnet-tui loses its connection to the engine of {fix.node} until it is back.",
     ]
     node, managers = snapshot.nodes.get(fix.node_id), votes(snapshot)
-    loses_quorum = node is not None and is_manager(node) and is_reachable(node) and managers.fault_tolerance < 1
+    loses_quorum = node is not None and is_manager(node) and managers.fault_tolerance < 1
     if loses_quorum:
         warnings.append("The swarm has no quorum meanwhile: nothing can be changed or rescheduled.")
     if node is not None and is_manager(node) and snapshot.swarm is not None and snapshot.swarm.autolock:

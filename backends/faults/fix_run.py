@@ -14,6 +14,7 @@ from backends.change.run.journal import NODE_COMMAND, ChangeStatus, JournalEntry
 from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.faults.fix_plan import ShellFix
+from backends.model import Kind
 from backends.probe.probes import PrivilegeMethod
 from backends.quoting import command_line
 from backends.redaction import redacted_text
@@ -24,6 +25,8 @@ TIME_LIMIT = 120.0
 _MAX_OUTPUT, _MAX_JOURNALED = 16_000, 1000
 #: Seconds for a restarted engine to respond again.
 _ENGINE_TIME = 60.0
+#: Seconds to wait for new listings.
+_LISTING_TIME = 3.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,3 +128,17 @@ async def engine_is_back(cluster: Cluster, node_id: str) -> None:
                     if node is None or (node.state == "ready" and not cluster.snapshot.manager_problem):
                         return
                 cluster.retry()
+
+
+async def reloaded(cluster: Cluster) -> None:
+    """Lists the tasks, networks and containers again, so that the next trace sees what a fix has changed."""
+
+    def times() -> dict[object, float]:
+        snapshot = cluster.snapshot
+        swarm_wide = {kind: at for kind, at in snapshot.listed.items() if kind in (Kind.TASK, Kind.NETWORK)}
+        return {**swarm_wide, **{key: at for key, at in snapshot.listed_on.items() if key[0] is Kind.CONTAINER}}
+
+    before, deadline = times(), time.monotonic() + _LISTING_TIME
+    cluster.refresh()
+    while before.items() & times().items() and time.monotonic() < deadline:
+        await asyncio.sleep(0.05)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from backends.engine.client import SdkEngine
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_app_start import shows, until
@@ -64,7 +66,7 @@ async def test_misspelled_name_is_traced_and_the_demo_only_plans_a_shell_fix() -
         await pilot.press("f")
         await until(pilot, shows(app, "Nothing was run"))
         # WHEN the fix of a firewall rule is chosen THEN its plan has no button that runs it
-        await pilot.press(":", *"trace webapp1 MySQL.:3306", "enter")
+        app.workspace.go(replace(app.workspace.nav.location, argument="tasks.mysql:3306"))
         await until(pilot, shows(app, "vxlan-blocked"))
         await pilot.press("f")
         await until(pilot, shows(app, "The demo's nodes are simulated"))

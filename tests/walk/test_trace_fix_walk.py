@@ -68,18 +68,18 @@ def _open_trace(screen: Tmux, target: str) -> None:
 
 
 def _has_rule(lab: Lab, node: str) -> bool:
-    return "--dport 4789 -j DROP" in lab[node].run("iptables", "-S", "INPUT").stdout
+    return "--dport 4789 -j DROP" in lab.nodes[node].run("iptables", "-S", "INPUT")
 
 
 @contextmanager
 def _vxlan_blocked(lab: Lab, *nodes: str) -> Iterator[None]:
     for node in nodes:
-        lab[node].run("iptables", "-I", *RULE)
+        lab.nodes[node].run("iptables", "-I", *RULE)
     try:
         yield
     finally:
         for node in filter(lambda one: _has_rule(lab, one), nodes):
-            lab[node].run("iptables", "-D", *RULE)
+            lab.nodes[node].run("iptables", "-D", *RULE)
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from backends.change.run.journal import ChangeStatus
 from backends.errors import BackendError
 from backends.faults.fault import NetworkFault
 from backends.faults.fix_plan import DockerFix, IncompleteFix, LogFix, ShellFix, plan_fix
-from backends.faults.fix_run import FixResult, capabilities, engine_is_back, entry_for, run_fix
+from backends.faults.fix_run import FixResult, capabilities, engine_is_back, entry_for, reloaded, run_fix
 from backends.probe.helper import CAPABILITIES
 from backends.probe.probes import PrivilegeMethod
 from backends.redaction import redacted_text
@@ -69,7 +69,11 @@ class FixOffer:
             on = ChangeCallbacks(ended=lambda: self._send(requests[1:]))
             self.ui.change_flow.request(requests[0], (), on=on, always_ask=True)
         else:
-            self.on_changed(None)
+            self.ui.start_task(self._sent(), "fix")
+
+    async def _sent(self) -> None:
+        await reloaded(self.ui.cluster)
+        self.on_changed(None)
 
     async def _in_shell(self, fix: ShellFix) -> None:
         ui, changer = self.ui, self.ui.change_flow.changer
@@ -96,6 +100,8 @@ class FixOffer:
         if result.started and fix.stops_engine and not result.code:
             ui.hint(f"waiting for the engine of {fix.node}")
             await engine_is_back(ui.cluster, fix.node_id)
+        if result.started and (fix.stops_engine or fix.command.startswith("docker ")) and not fix.only_shows:
+            await reloaded(ui.cluster)
         ui.hint("")
         if fix.only_shows or not result.started or not self.on_changed(result):
             ui.prompts.offer(FixResultDialog(ui, result))
