@@ -85,7 +85,7 @@ def _vxlan_blocked(lab: Lab, *nodes: str) -> Iterator[None]:
 @pytest.mark.parametrize(
     ("target", "cause", "text"),
     [
-        ("tasks.db:80", "", "reaches shop_db:80"),
+        pytest.param("tasks.db:80", "", "reaches shop_db:80", marks=slow),
         ("secrets:80", "name-not-found", "exists only on hidden"),
         pytest.param("DB.back.:80", "", "reaches shop_db:80", marks=slow),
         pytest.param("host.docker.internal:22", "", "reaches manager1:22", marks=slow),

@@ -6,7 +6,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING
 
-from backends.access.names import is_address, is_host
+from backends.access.names import is_address
 from backends.model import Key, Kind, Snapshot
 from backends.state.relations import relations
 from tui.details.objects import find, matches
@@ -31,8 +31,6 @@ def parse_endpoint(text: str) -> tuple[str, int, str] | str:
     name = (match["six"] or match["name"] or "") if match else ""
     if match is None or not (name or match["port"]):
         return f"{text or 'An empty name'} is not a valid endpoint; use db, db:5432 or dns:53/udp."
-    if not (is_host(name) or not name):
-        return f"{name} is not a valid host name or IP address."
     port, protocol = int(match["port"] or 0), match["protocol"] or "tcp"
     if match["port"] and not 0 < port < 65536:
         return f"Invalid port {match['port']}; use 1 to 65535."
