@@ -31,8 +31,8 @@ def connect(request: "dict[str, Any]") -> "dict[str, Any]":
             return dict(response, result=reason(error))
         for family, _kind, _protocol, _name, address in addresses:
             started = time.monotonic()
-            result = _connect(family, kind, address, request["limit"])
-            response.update(result=result, ms=round((time.monotonic() - started) * 1000, 2))
+            result, size = connect_once(family, kind, address, request["limit"])
+            response.update(result=result, size=size, ms=round((time.monotonic() - started) * 1000, 2))
             if result == "open":
                 break
         return response
@@ -40,19 +40,33 @@ def connect(request: "dict[str, Any]") -> "dict[str, Any]":
     return {"connected": in_parallel(attempt, request["to"])}
 
 
-def _connect(family: int, kind: int, address: Any, limit: float) -> str:
+def connect_once(family: int, kind: int, address: Any, limit: float, source_port: int = 0) -> "tuple[str, int]":
+    """Returns the result of one connection attempt, and for TCP the size of the largest packets that it would send."""
     try:
         with socket.socket(family, kind) as sock:
             sock.settimeout(limit)
+            if source_port:
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
+                sock.bind(("", source_port))
             sock.connect(address)
             if kind == socket.SOCK_DGRAM:
                 sock.send(b"")
                 sock.recv(1)
+                return "open", 0
+            return "open", _packet_size(sock)
     except socket.timeout:
-        return "timed out"
+        return "timed out", 0
     except OSError as error:
-        return _RESULTS.get(error.errno or 0) or reason(error)
-    return "open"
+        return _RESULTS.get(error.errno or 0) or reason(error), 0
+
+
+def _packet_size(sock: socket.socket) -> int:
+    """Returns the negotiated maximum segment size plus headers; 0 if this is not Linux."""
+    if not hasattr(socket, "TCP_INFO"):
+        return 0
+    timestamps = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)[5] & 1
+    headers = (40 if sock.family == socket.AF_INET else 60) + 12 * timestamps
+    return sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) + headers
 
 
 def mark(request: "dict[str, Any]") -> "dict[str, Any]":

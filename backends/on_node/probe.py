@@ -6,7 +6,7 @@ Each request runs in the network namespace that it names.
 from collections.abc import Callable
 from typing import Any
 
-from backends.on_node import capturing, firewall, netlink, ports, reading, sending, sniffing, web
+from backends.on_node import capturing, firewall, following, netlink, ports, reading, routing, sending, sniffing, web
 from backends.on_node.namespaces import PROCESSES, enter
 from backends.on_node.server import in_parallel, serve, write_part
 
@@ -27,7 +27,9 @@ def _resolve(request: "dict[str, Any]") -> "dict[str, Any]":
 
 def _ping(request: "dict[str, Any]") -> "dict[str, Any]":
     to, limit, count = request["to"], request["limit"], request.get("count", 0)
-    by_size = in_parallel(lambda size: sending.ping(to, size, limit, count), request["sizes"])
+    families = [[host for host in to if (":" in host) is six] for six in (False, True)]
+    tests = [(hosts, size) for hosts in families if hosts for size in request["sizes"]]
+    by_size = in_parallel(lambda test: sending.ping(test[0], test[1], limit, count), tests)
     return {"pinged": [result for results in by_size for result in results]}
 
 
@@ -53,6 +55,9 @@ HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
         request.get("marker", ""),
     ),
     "mark": ports.mark,
+    "routing": routing.describe,
+    "tracked": routing.tracked,
+    **following.HANDLERS,
     **firewall.HANDLERS,
     **web.HANDLERS,
 }

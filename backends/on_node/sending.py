@@ -16,20 +16,26 @@ from typing import Any
 from backends.on_node.namespaces import read_in_container
 
 #: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: never fragments, and ignores the cached path MTU.
-_DISCOVER, _PROBE = 10, 3
+_DISCOVER, _DISCOVER_6, _PROBE = 10, 23, 3
 #: Maximum bytes read from a container's hosts and resolv.conf files, and entries kept per list.
 MAX_HOSTS, MAX_RESOLV_CONF, MAX_ENTRIES = 1 << 20, 64 << 10, 64
 
 
-def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[str, Any]]":
+def ping(hosts: "list[str]", size: int, limit: float, count: int, mark: int = 0) -> "list[dict[str, Any]]":
     """Pings each host with don't-fragment packets of ``size`` bytes, including headers.
 
     Tries up to three times. If ``count`` is set, sends that many pings instead, to measure packet loss. Returns one
-    dict per host, with the fields of ``responses.PingResult``.
+    dict per host, with the fields of ``responses.PingResult``. The hosts are all IPv4 or all IPv6. ``mark`` is the
+    pings' identifier.
     """
-    sock = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
-    sock.setsockopt(socket.IPPROTO_IP, _DISCOVER, _PROBE)
-    mark, end = random.randrange(1, 65536), time.monotonic() + limit
+    if ":" in hosts[0]:
+        sock = socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6)
+        sock.setsockopt(socket.IPPROTO_IPV6, _DISCOVER_6, _PROBE)
+        sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_DONTFRAG, 1)
+    else:
+        sock = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
+        sock.setsockopt(socket.IPPROTO_IP, _DISCOVER, _PROBE)
+    mark, end = mark or random.randrange(1, 65536), time.monotonic() + limit
     results = {host: {"host": host, "size": size, "result": "timed out"} for host in hosts}  # type: dict[str, dict[str, Any]]
     send_times, due, number = {}, 0.0, 0  # type: dict[tuple[str, int], float], float, int
     max_pings, pause = (count, 0.004) if count else (3, limit / 4)
@@ -51,20 +57,23 @@ def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[
             if not select.select([sock], [], [], max(0.0, wait))[0]:
                 continue
             data, sender = sock.recvfrom(2048)
-            inner = data[(data[0] & 15) * 4 :]
-            if inner[0] == 0 and inner[4:6] == struct.pack("!H", mark) and sender[0] in results:
+            six = sock.family == socket.AF_INET6
+            inner = data if six else data[(data[0] & 15) * 4 :]
+            if inner[0] == (129 if six else 0) and inner[4:6] == struct.pack("!H", mark) and sender[0] in results:
                 sequence = struct.unpack_from("!H", inner, 6)[0]
                 sent_at = send_times.get((sender[0], sequence), time.monotonic())
                 if not replies[sender[0]]:
                     results[sender[0]].update(result="ok", ms=round((time.monotonic() - sent_at) * 1000, 2))
                 replies[sender[0]].add(sequence)
-            elif inner[0] == 3 and len(inner) >= 36:  # destination unreachable, quoting the original header
-                to = socket.inet_ntoa(inner[24:28])
-                if to in results and inner[17] == 1 and inner[32:34] == struct.pack("!H", mark):
-                    if inner[1] == 4:
-                        results[to].update(result="too big", mtu=struct.unpack_from("!H", inner, 6)[0], by=sender[0])
-                    else:
-                        results[to].update(result="unreachable", by=sender[0])
+            elif inner[0] in ((1, 2) if six else (3,)):  # an error, which quotes the original headers
+                protocol, to, rest = (inner[14:15], inner[32:48], 48) if six else (inner[17:18], inner[24:28], 28)
+                if protocol != bytes([sock.proto]) or inner[rest + 4 : rest + 6] != struct.pack("!H", mark):
+                    continue
+                result = results.get(socket.inet_ntop(sock.family, to), {})
+                if inner[0] == 2 or (not six and inner[1] == 4):
+                    result.update(result="too big", mtu=struct.unpack_from("!H", inner, 6)[0], by=sender[0])
+                else:
+                    result.update(result="unreachable", by=sender[0])
     finally:
         sock.close()
     for host in hosts if count else ():
@@ -73,7 +82,8 @@ def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[
 
 
 def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, result: "dict[str, Any]") -> None:
-    data = struct.pack("!BBHHH", 8, 0, 0, mark, number) + bytes(max(0, size - 28))
+    kind, headers = (128, 48) if ":" in host else (8, 28)  # the kernel replaces the checksum of ICMPv6
+    data = struct.pack("!BBHHH", kind, 0, 0, mark, number) + bytes(max(0, size - headers))
     total = sum(struct.unpack("!%dH" % ((len(data) + 1) // 2), data + bytes(len(data) % 2)))
     total = (total >> 16) + (total & 0xFFFF)
     total += total >> 16

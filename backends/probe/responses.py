@@ -171,6 +171,8 @@ class ConnectResult(Value, frozen=True, kw_only=True):
     result: str
     """``open``, ``refused``, ``timed out``, or a kernel error."""
     ms: float = 0.0
+    size: int = 0
+    """Size of the TCP connection's largest packets, from its maximum segment size; 0 if unknown."""
 
 
 class ConnectResults(Value, frozen=True, kw_only=True):

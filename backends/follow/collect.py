@@ -1,0 +1,136 @@
+"""Sends a test packet while the nodes capture it, then reads the routes and firewall rules along its path."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+
+from backends.follow.journey import FollowPlan, Journey, PathNamespace
+from backends.follow.transits import Leg, Transit, reply_leg, request_leg
+from backends.model import Value
+from backends.on_node.following import MARKS
+from backends.probe.packet_responses import FollowResult, NamespaceCapture, RoutingState, SentPacket
+from backends.probe.probes import NodeProbePool
+from backends.probe.responses import Rules
+
+#: Seconds to wait for the reply: less than the second after which TCP sends its SYN again.
+_REPLY_TIMEOUT = 0.7
+#: The same when the packet is sent again, only to move the firewall's counters.
+_COUNTER_TIMEOUT = 0.15
+#: Seconds for a request to a node, and for a whole capture.
+_REQUEST_TIMEOUT, _CAPTURE_TIMEOUT = 3.0, 8.0
+#: Source ports for test packets: above Linux's ephemeral ports, so that no real connection has one.
+_PORTS = range(61000, 65532, MARKS)
+
+
+@dataclass(frozen=True, slots=True)
+class FollowedPacket:
+    """A packet's journey, with the state of each IP stack on it."""
+
+    journey: Journey
+    request: Leg
+    reply: Leg | None
+    rules: Mapping[PathNamespace, Rules] = field(default_factory=dict)
+    before: Mapping[PathNamespace, Rules] = field(default_factory=dict)
+
+
+async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | None:
+    """Follows the packet that ``plan`` describes. Never raises ``BackendError``.
+
+    Returns ``None`` if the packet got a reply, or could not be sent or captured at the client.
+    """
+    journey = await _capture(probes, plan)
+    if journey is None:
+        return None
+    request = request_leg(journey)
+    steps = (*journey.request, *journey.reply, *journey.steps("arp request"))
+    namespaces = {plan.client, *(space for one in steps for space in (one.namespace, one.namespace.host))}
+    before = await _read_rules(probes, namespaces & journey.captures.keys())
+    await _send(probes, plan, secrets.choice(_PORTS), _COUNTER_TIMEOUT, 1)
+    rules = await _read_rules(probes, before)
+
+    async def inspect(transit: Transit) -> Transit:
+        transit = replace(transit, rules=rules.get(transit.namespace), before=before.get(transit.namespace))
+        if transit.departure is None and not transit.packet.is_reply and (decision := transit.decision()):
+            transit = replace(transit, translated=decision.rewritten)
+        packet = transit.packet
+        routing = await probes.request(
+            transit.namespace.node_id,
+            RoutingState,
+            "routing",
+            timeout=_REQUEST_TIMEOUT,
+            at=transit.namespace.at,
+            source=packet.source,
+            destination=transit.destination,
+            interface=packet.in_interface,
+            protocol=packet.protocol,
+            source_port=packet.source_port,
+            port=transit.translated[1] if transit.translated else packet.port,
+        )
+        return replace(transit, routing=routing)
+
+    async def inspect_all(leg: Leg) -> Leg:
+        transits = await asyncio.gather(*map(inspect, (*leg.transits, *leg.tunnel)))
+        return Leg(leg.steps, tuple(transits[: len(leg.transits)]), tuple(transits[len(leg.transits) :]))
+
+    request = await inspect_all(request)
+    reply = reply_leg(journey, request)
+    return FollowedPacket(journey, request, await inspect_all(reply) if reply is not None else None, rules, before)
+
+
+async def _capture(probes: NodeProbePool, plan: FollowPlan) -> Journey | None:
+    mark, captures = secrets.choice(_PORTS), dict[PathNamespace, NamespaceCapture]()
+    started = {space.node_id: asyncio.Event() for space in plan.namespaces}
+
+    async def capture(node_id: str) -> None:
+        own = {space.at: space for space in plan.namespaces if space.node_id == node_id}
+        result = await probes.request(
+            node_id,
+            FollowResult,
+            "follow",
+            timeout=_CAPTURE_TIMEOUT,
+            started=started[node_id],
+            namespaces=list(own),
+            mark=mark,
+            data_port=plan.data_port,
+            limit=_CAPTURE_TIMEOUT,
+        )
+        started[node_id].set()
+        captures.update((own[at], one) for at, one in (result or FollowResult()).namespaces.items() if at in own)
+
+    async def send() -> SentPacket | None:
+        await asyncio.gather(*(event.wait() for event in started.values()))
+        sent = await _send(probes, plan, mark, _REPLY_TIMEOUT, MARKS)
+        stops = (probes.request(id, Value, "unfollow", timeout=_REQUEST_TIMEOUT, mark=mark) for id in started)
+        await asyncio.gather(*stops)
+        return sent
+
+    sent, _ = await asyncio.gather(send(), asyncio.gather(*map(capture, started)))
+    if sent is None or not sent.mark or plan.client not in captures:
+        return None
+    return Journey(plan, {one: captures[one] for one in plan.namespaces if one in captures}, sent.mark, sent.result)
+
+
+async def _send(probes: NodeProbePool, plan: FollowPlan, mark: int, limit: float, attempts: int) -> SentPacket | None:
+    return await probes.request(
+        plan.client.node_id,
+        SentPacket,
+        "send",
+        timeout=_REQUEST_TIMEOUT,
+        at=plan.client.at,
+        protocol=plan.protocol,
+        destination=plan.destination,
+        port=plan.port,
+        size=plan.size,
+        mark=mark,
+        limit=limit,
+        attempts=attempts,
+    )
+
+
+async def _read_rules(probes: NodeProbePool, namespaces: Iterable[PathNamespace]) -> dict[PathNamespace, Rules]:
+    spaces = list(namespaces)
+    reads = (probes.request(one.node_id, Rules, "rules", timeout=_REQUEST_TIMEOUT, at=one.at) for one in spaces)
+    return {one: rules for one, rules in zip(spaces, await asyncio.gather(*reads), strict=True) if rules is not None}

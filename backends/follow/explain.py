@@ -1,0 +1,291 @@
+"""Names what stopped a followed packet. Only suspects at the place where it vanished can be blamed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.firewall.decide import Decision, Outcome, decide
+from backends.firewall.packet import Packet, Traversal
+from backends.follow import links, routes, stack
+from backends.follow.collect import FollowedPacket
+from backends.follow.journey import PathLink, PathNamespace, PathStep
+from backends.follow.routes import fault_in
+from backends.follow.transits import Leg, Transit, bridged
+
+
+@dataclass(frozen=True, slots=True)
+class PacketFate:
+    """What became of a packet that got no reply."""
+
+    where: str
+    """The last sighting, such as ``last seen entering eth0 on worker1``."""
+    seen: tuple[str, ...] = ()
+    """All sightings, in order."""
+    fault: NetworkFault | None = None
+    """``None`` if the packet was delivered, or was refused by its destination."""
+    certain: bool = False
+    """True if ``fault`` names the rule, route, link or setting responsible, and not only the place."""
+    delivered: bool = False
+    """True if the packet passed the server's routes and firewall."""
+    unread: str = ""
+    """Which firewall rules on the path could not be read or evaluated; empty if all of them let the packet pass."""
+
+
+def explain(followed: FollowedPacket) -> PacketFate:
+    journey, request, reply = followed.journey, followed.request, followed.reply
+    delivered = request.transits[-1].is_local and request.transits[-1].departure is None
+    leg = reply if reply is not None and journey.reply else request
+    last = next((one for one in reversed(leg.steps) if one.link.details.master or not one.seen.foreign), None)
+    where = f"{'its reply was ' if leg is reply else ''}last seen {last}" if last else f"it never left {journey.plan.client}"
+    fate = PacketFate(where, journey.summary(), unread=_unread(followed))
+    if (fault := next(filter(None, _culprits(followed, leg, delivered)), None)) is not None:
+        return replace(fate, fault=replace(fault, evidence=(*fault.evidence, where)), certain=True)
+    refusal = journey.refusal
+    if leg is request and delivered and (refusal or journey.plan.protocol != "tcp" or _is_overloaded(followed)):
+        return replace(fate, delivered=True)
+    if leg is request and refusal is not None and (refusal.seen.role == "reset" or journey.result == "refused"):
+        return fate if not journey.plan.servers else replace(fate, fault=_place(followed, leg, where, fate.unread))
+    return replace(fate, fault=_place(followed, leg, where, fate.unread))
+
+
+def _is_overloaded(followed: FollowedPacket) -> bool:
+    return "ListenOverflows" in followed.journey.captures[followed.request.transits[-1].namespace].counters
+
+
+def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[NetworkFault | None]:
+    """Yields the suspects in the order of their strength; ``None`` for each that is ruled out."""
+    journey, request, reply = followed.journey, followed.request, followed.reply
+    yield from (stack.bad_translation(journey, one) for one in request.transits)
+    if leg is request:
+        yield from _proven(followed, request)
+    yield from (stack.not_masqueraded(journey, one) for one in request.transits)
+    if leg is not request:
+        yield from _proven(followed, leg)
+    silent = journey.refusal is None
+    if leg is request and delivered and reply is not None and silent and not _is_overloaded(followed):
+        # Many UDP services never reply, so only a counter shows that there was a reply to drop.
+        decision = reply.transits[0].decision()
+        if journey.plan.protocol != "udp" or (decision is not None and decision.packets):
+            yield from _proven(followed, reply)
+            yield from _probable(followed, reply)
+    if silent or not delivered or leg is not request:
+        yield from _probable(followed, leg) if journey.plan.protocol != "udp" or not delivered else ()
+
+
+def _proven(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]:
+    """Yields the suspects whose state or counters prove that they stop the packet."""
+    journey, last = followed.journey, leg.transits[-1]
+    if last.departure is None:
+        yield from _in_stack(followed, last)
+    yield from (routes.misrouted(journey, one) for one in leg.transits)
+    yield from _on_segment(followed, last, leg.tail)
+    if leg.tunnel:
+        outer = leg.tunnel[-1]
+        # Without a forwarding entry, the VXLAN device sends no outer packet for anything to stop.
+        if outer.departure is None:
+            yield from _in_stack(followed, outer)
+        yield routes.misrouted(journey, leg.tunnel[0])
+        yield from _on_segment(followed, outer, [one for one in leg.tail if one.seen.tunnel])
+
+
+def _in_stack(followed: FollowedPacket, transit: Transit) -> Iterator[NetworkFault | None]:
+    journey = followed.journey
+    if transit.routing is not None and transit.routing.route.problem:
+        own = [one for one in journey.links if one.namespace == transit.namespace and not one.details.up]
+        # An interface loses its routes when it goes down.
+        down = [one for one in own if any(routes.within(transit.destination, text) for text in one.details.addresses)]
+        yield from links.broken(journey, down, 0)
+    yield routes.unroutable(journey, transit)
+    decision = transit.decision()
+    if decision is not None and decision.outcome is Outcome.BLOCKS:
+        yield routes.misrouted(journey, transit)
+        yield _firewall(transit, decision)
+    yield links.traffic_control(journey, _own_links(followed, transit), counted=True)
+    yield from stack.kernel_faults(journey, transit)
+
+
+def _firewall(transit: Transit, decision: Decision) -> NetworkFault:
+    source = transit.packet.source or (transit.routing.route.source if transit.routing is not None else "")
+    packet = replace(transit.packet, source=source)
+    return stack.firewall_fault(transit.namespace, packet, decision, tunnel=transit.is_tunnel)
+
+
+def _own_links(followed: FollowedPacket, transit: Transit) -> list[PathLink]:
+    """Returns the interfaces on which the packet came into the namespace, and should leave it."""
+    out = transit.routing.route.interface if transit.routing is not None and not transit.is_local else ""
+    names = (transit.packet.in_port, transit.packet.in_interface, out)
+    return [followed.journey.link(transit.namespace, name) for name in names if name]
+
+
+def _ends(followed: FollowedPacket, transit: Transit) -> tuple[PathLink, PathLink | None] | None:
+    """Returns the interface that sends the packet on, and the one that should receive it if that was captured."""
+    route = transit.routing.route if transit.routing is not None else None
+    if transit.departure is not None:
+        sender = transit.departure.link
+    elif route is not None and route.interface and not route.local:
+        sender = followed.journey.link(transit.namespace, route.interface)
+    else:
+        return None
+    return sender, followed.journey.owner(transit.next_hop, sender)
+
+
+def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathStep]) -> Iterator[NetworkFault | None]:
+    """Yields what keeps the packet from getting from ``transit`` to the next IP stack."""
+    journey, ends = followed.journey, _ends(followed, transit)
+    if ends is None:
+        return
+    sender, owner = ends
+    unresolved = transit.departure is None and transit.routing is not None and transit.routing.next_mac == ""
+    if unresolved and owner is None:
+        yield _no_neighbour(followed, transit, sender)
+    segment = journey.segment(sender, owner)
+    # The sender's own MTU is no fault: it reports the packet as too big.
+    yield from links.broken(journey, segment, transit.packet.size if transit.departure is not None else 0)
+    if owner is not None:
+        yield links.wrong_mac(transit, sender, owner)
+        yield links.wrong_port(journey, tail, owner)
+    if unresolved:
+        asked = [one for one in journey.steps("arp request") if one.seen.destination == transit.next_hop]
+        tail = sorted((one for one in asked if one.link in segment), key=lambda one: segment.index(one.link))
+        if owner is not None and any(one.link == owner for one in tail):
+            yield links.arp_ignored(journey, owner)
+        yield from _arp_filters(followed, transit, sender, owner)
+    if tail:
+        yield links.traffic_control(journey, [one for one in segment if unresolved or one.namespace == tail[-1].namespace], counted=True)
+    for port, packet in _bridge_passes(followed, tail, segment):
+        decision = _decide(followed, port.namespace, packet)
+        if decision is not None and decision.outcome is Outcome.BLOCKS:
+            yield stack.firewall_fault(port.namespace, packet, decision)
+
+
+def _decide(followed: FollowedPacket, namespace: PathNamespace, packet: Packet) -> Decision | None:
+    rules = followed.rules.get(namespace)
+    return decide(rules, packet, followed.before.get(namespace)) if rules is not None else None
+
+
+def _bridge_passes(
+    followed: FollowedPacket, tail: Sequence[PathStep], segment: list[PathLink]
+) -> Iterator[tuple[PathStep, Packet]]:
+    """Yields the packet as a bridge got it, if it entered that bridge and did not come out of the right port."""
+    for step in tail:
+        ports = [one for one in segment if one.namespace == step.namespace and one.details.master and one != step.link]
+        left = any(one.link in ports and one.seen.outgoing for one in tail)
+        if step.link.details.master and not step.seen.outgoing and not step.seen.tunnel and not left:
+            yield step, bridged(followed.journey, step, next(iter(ports), None))
+
+
+def _arp_filters(followed: FollowedPacket, transit: Transit, sender: PathLink, owner: PathLink | None) -> Iterator[NetworkFault]:
+    """Yields the rules at either end that drop the ARP request or its reply; for IPv6, neighbour discovery is skipped."""
+    source, target = transit.routing.route.source if transit.routing is not None else "", transit.next_hop
+    passes = [(sender, source, target, True), (owner, source, target, False), (owner, target, source, True), (sender, target, source, False)]
+    for link, start, end, outgoing in passes if ":" not in target else ():
+        if link is None:
+            continue
+        name = link.details.name
+        packet = Packet(Traversal.OUTPUT if outgoing else Traversal.INPUT, "arp", start, end, is_reply=start == target)
+        packet = replace(packet, out_interface=name) if outgoing else replace(packet, in_interface=name)
+        decision = _decide(followed, link.namespace, packet)
+        if decision is not None and decision.outcome is Outcome.BLOCKS:
+            yield stack.firewall_fault(link.namespace, replace(packet, destination=target), decision)
+
+
+def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) -> NetworkFault | None:
+    """Blames the route if nothing has its next hop's address, and the destination is not expected on that link."""
+    choice, journey = routes.choice_of(transit), followed.journey
+    if choice is None or choice.route is None or not sender.details.up:
+        return None
+    silent = f"{transit.next_hop} does not respond to ARP on {sender.details.name}"
+    if choice.is_special:
+        return routes.blame_choice(transit, choice, silent)
+    if choice.route.gateway and sender.details.carrier and journey.peer(sender) is None:
+        message = f"The default gateway of {transit.namespace}, {transit.next_hop}, does not respond."
+        return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", silent)
+    if choice.route.gateway and journey.is_node_local(sender):
+        return replace(routes.blame_choice(transit, choice, silent), fix=routes.default_route(journey, transit))
+    if journey.is_node_local(sender) and transit.destination not in journey.plan.servers and not transit.translated:
+        return routes.overlap(transit, choice.route)
+    return None
+
+
+def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]:
+    """Yields suspects that cannot be proven, but are the only ones left where the packet vanished."""
+    journey, last = followed.journey, (leg.tunnel or leg.transits)[-1]
+    ends = _ends(followed, last)
+    segment = journey.segment(*ends) if ends is not None else []
+    if last.departure is None:
+        if last.routing is not None and not last.is_local:
+            if last.routing.next_mac == "":
+                return
+            marked = routes.choose(last.routing, last.packet, last.destination, marked=True)
+            if marked.rule is not None and marked.rule.mark and marked.rejects:
+                yield routes.blame_choice(last, marked)
+        decision = last.decision()
+        if decision is not None and decision.outcome is Outcome.MAY_BLOCK and not (last.is_tunnel and last.arrival is None):
+            yield _firewall(last, decision)
+        if decision is not None and decision.outcome is Outcome.ACCEPTS:
+            yield links.traffic_control(journey, _own_links(followed, last), counted=False)
+        return
+    tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel]
+    for port, packet in _bridge_passes(followed, tail, segment):
+        decision = _decide(followed, port.namespace, packet)
+        if decision is not None and decision.outcome is Outcome.MAY_BLOCK:
+            yield stack.firewall_fault(port.namespace, packet, decision)
+        yield links.traffic_control(journey, [one for one in segment if one.namespace == port.namespace], counted=False)
+    seen = [one.link for one in tail]
+    yield links.xdp([one for one in segment if one not in seen][:1])
+    choice = routes.choice_of(last)
+    if choice is not None and choice.is_special and _expected_node(followed, last):
+        yield routes.blame_choice(last, choice, f"they never arrive on {_expected_node(followed, last)}")
+
+
+def _expected_node(followed: FollowedPacket, transit: Transit) -> str:
+    """Returns the name of the other node that has the packet's destination address, if it was capturing."""
+    journey = followed.journey
+    owner = journey.owner(transit.destination, transit.departure.link) if transit.departure is not None else None
+    return owner.namespace.node if owner is not None and owner.namespace.node_id != transit.namespace.node_id else ""
+
+
+def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> NetworkFault:
+    """Describes where the packet vanished, when no suspect there explains it."""
+    last = (leg.tunnel or leg.transits)[-1]
+    space, to, what, choice = last.namespace, last.destination, last.what, routes.choice_of(last)
+    route = f"{space} uses {choice}" if choice is not None and choice.route is not None and not last.is_local else ""
+    ends, refusal = _ends(followed, last), followed.journey.refusal
+    tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel] or [None]
+    if last.departure is None and last.routing is not None and last.routing.next_mac == "" and ends is not None:
+        message = f"Nothing responds to {space} at {last.next_hop}: its ARP requests on {ends[0].details.name} get no reply."
+        hint = "switches and hypervisors drop the MAC addresses of macvlan containers unless told otherwise" if ends[0].details.kind == "macvlan" else ""
+        return NetworkFault(FaultCause.NO_ANSWER, message, evidence=tuple(filter(None, (route, hint))))
+    if (exit := tail[-1]) is None or exit.namespace.at or not exit.seen.outgoing or exit.link.details.master:
+        inside = exit.namespace if exit is not None else space
+        checked = unread or "its links, routes and firewall rules let the packet pass"
+        message = f"The {what} to {to} vanish {'in' if inside.at else 'on'} {inside}: {where}."
+        return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked)
+    node, other = exit.namespace.node, _expected_node(followed, last)
+    if refusal is not None and refusal.seen.role == "error" and not refusal.seen.outgoing:
+        message = f"The {what} leave {node}, but {refusal.seen.source} reports that {to} cannot be reached: {followed.journey.result}."
+        return NetworkFault(FaultCause.NO_ROUTE, message, evidence=(where, route))
+    if other:
+        cause = FaultCause.VXLAN_BLOCKED if last.is_tunnel else FaultCause.PACKET_DROPPED
+        port = last.packet.source_port if last.packet.is_reply else last.packet.port
+        service = f" ({last.packet.protocol.upper()} {port})" if port else ""
+        message = f"The {what}{service} leave {node}, but never arrive on {other}."
+        hint = "they are lost between the nodes: check the provider's firewall or security group, and the switches"
+        return NetworkFault(cause, message, FaultLocation("", node, other), evidence=(hint, where, route))
+    hint = "they are lost beyond this node: at the destination, or on a firewall or router on the way"
+    message = f"The {what} to {to} leave {node} on {exit.seen.interface}, and nothing comes back."
+    return NetworkFault(FaultCause.NO_ANSWER, message, evidence=(hint, route))
+
+
+def _unread(followed: FollowedPacket) -> str:
+    """Says which firewall at the end of the path is not known to let the packet pass."""
+    for leg in filter(None, (followed.request, followed.reply)):
+        last = (leg.tunnel or leg.transits)[-1]
+        if last.departure is None and not (leg is followed.reply and not leg.steps):
+            decision = last.decision()
+            if decision is None or decision.outcome is not Outcome.ACCEPTS:
+                why = decision.note or decision.rule if decision is not None else "its rules could not be read"
+                return f"the firewall of {last.namespace} is not ruled out: {why}"
+    return ""

@@ -1,0 +1,201 @@
+"""Puts the sightings of a test packet in order, and works out which interfaces lie between them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import groupby
+from typing import NamedTuple
+
+from backends.probe.packet_responses import LinkDetails, NamespaceCapture, PacketSighting
+from backends.quoting import command_line, quote
+
+
+@dataclass(frozen=True, slots=True)
+class PathNamespace:
+    """A network namespace on the packet's path. ``at`` names it for the probe, and is empty for the node's own."""
+
+    node_id: str
+    at: str = ""
+    node: str = field(default="", compare=False)
+    label: str = field(default="", compare=False)
+    """What it belongs to, such as ``web.1`` or ``overlay back``; empty for the node's own."""
+
+    def __str__(self) -> str:
+        return f"{self.label} on {self.node}" if self.label else self.node
+
+    @property
+    def host(self) -> PathNamespace:
+        return PathNamespace(self.node_id, "", self.node)
+
+    def command(self, command: str) -> str:
+        """Wraps a shell command, so that it runs in this namespace when it is run on the node."""
+        if not self.at or not command:
+            return command
+        if len(self.at) == 64:
+            enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])}) -n"
+        elif "_" in self.at:
+            enter = f"nsenter --net=/run/docker/netns/{quote(self.at)}"
+        else:
+            enter = f"nsenter --net=$(ls /run/docker/netns/*-{quote(self.at)})"
+        return f"{enter} sh -c {quote(command)}" if "; " in command or " && " in command else f"{enter} {command}"
+
+
+@dataclass(frozen=True, slots=True)
+class FollowPlan:
+    """The packet to send, and where to watch for it."""
+
+    client: PathNamespace
+    protocol: str
+    """``tcp``, ``udp`` or ``icmp``."""
+    destination: str
+    port: int = 0
+    size: int = 84
+    namespaces: tuple[PathNamespace, ...] = ()
+    servers: Mapping[str, str] = field(default_factory=dict)
+    """The addresses at which the packet may rightly end up, with the ID of each one's node."""
+    ports: frozenset[int] = frozenset()
+    """The ports that NAT may rightly change ``port`` to."""
+    node_addresses: Mapping[str, str] = field(default_factory=dict)
+    data_port: int = 4789
+    encrypted: bool = False
+
+
+class PathLink(NamedTuple):
+    namespace: PathNamespace
+    details: LinkDetails
+
+    def __str__(self) -> str:
+        return f"{self.details.name} {'of' if self.namespace.at else 'on'} {self.namespace}"
+
+
+class PathStep(NamedTuple):
+    """A sighting of the packet, with its place."""
+
+    link: PathLink
+    seen: PacketSighting
+
+    @property
+    def namespace(self) -> PathNamespace:
+        return self.link.namespace
+
+    def __str__(self) -> str:
+        return f"{'leaving' if self.seen.outgoing else 'entering'} {self.link}"
+
+
+@dataclass(frozen=True)
+class Journey:
+    """All that the captures saw of the packet with ``mark``, whose sender got ``result``."""
+
+    plan: FollowPlan
+    captures: Mapping[PathNamespace, NamespaceCapture]
+    mark: int
+    result: str
+
+    @cached_property
+    def links(self) -> tuple[PathLink, ...]:
+        return tuple(PathLink(space, link) for space, capture in self.captures.items() for link in capture.links)
+
+    @cached_property
+    def request(self) -> tuple[PathStep, ...]:
+        return _in_order(self.steps("request"), self.plan.client.node_id)
+
+    @cached_property
+    def reply(self) -> tuple[PathStep, ...]:
+        return _in_order(self.steps("reply"), self.request[-1].namespace.node_id if self.request else "")
+
+    @cached_property
+    def refusal(self) -> PathStep | None:
+        """The first sighting of a TCP reset or an ICMP error for the packet."""
+        node_id = self.request[-1].namespace.node_id if self.request else ""
+        return next(iter(_in_order(self.steps("reset", "error"), node_id)), None)
+
+    def steps(self, *roles: str) -> Iterator[PathStep]:
+        for space, capture in self.captures.items():
+            for seen in capture.sightings:
+                if seen.role in roles and seen.mark in (0, self.mark):
+                    yield PathStep(self.link(space, seen.interface), seen)
+
+    def link(self, namespace: PathNamespace, name: str) -> PathLink:
+        found = (one for one in self.links if one.namespace == namespace and one.details.name == name)
+        return next(found, PathLink(namespace, LinkDetails(name=name)))
+
+    def addresses(self, namespace: PathNamespace) -> frozenset[str]:
+        links = self.captures[namespace].links
+        return frozenset(text.partition("/")[0] for link in links for text in link.addresses)
+
+    def peer(self, link: PathLink) -> PathLink | None:
+        """Returns the other end of a veth pair, or the parent of a macvlan or ipvlan interface."""
+        own, is_veth = link.details, link.details.kind == "veth"
+        for other in self.links:
+            space = other.namespace
+            if space.node_id != link.namespace.node_id or space == link.namespace or other.details.index != own.peer:
+                continue
+            if (other.details.peer == own.index) if is_veth else (own.kind in ("macvlan", "ipvlan") and not space.at):
+                return other
+        return None
+
+    def bridge(self, port: PathLink | None) -> PathLink | None:
+        """Returns the bridge that ``port`` is attached to."""
+        if port is None or not port.details.master:
+            return None
+        same = (one for one in self.links if one.namespace == port.namespace and one.details.kind == "bridge")
+        return next((one for one in same if one.details.index == port.details.master), None)
+
+    def vxlan(self, link: PathLink) -> PathLink | None:
+        """Returns the VXLAN device of the overlay that the interface ``link`` is connected to."""
+        peer = self.peer(link)
+        same = (one for one in self.links if peer is not None and peer.namespace.at and one.namespace == peer.namespace)
+        return next((one for one in same if one.details.kind == "vxlan"), None)
+
+    def owner(self, address: str, sender: PathLink) -> PathLink | None:
+        """Returns the interface that has ``address``, as ``sender`` means it: bridge addresses repeat on every node."""
+        owners = [one for one in self.links if one.details.has_address(address) and one != sender]
+        rightful = self.plan.servers.get(address, sender.namespace.node_id)
+        for one in sorted(owners, key=lambda one: one.namespace.node_id != rightful):
+            if one.namespace.node_id == sender.namespace.node_id or not self.is_node_local(one):
+                return one
+        return None
+
+    def is_node_local(self, link: PathLink) -> bool:
+        """Returns whether an interface is on one of Docker's bridge networks, which end at their node."""
+        bridge = self.bridge(self.peer(link)) or link
+        return not bridge.namespace.at and bridge.details.name.startswith(("docker", "br-"))
+
+    def segment(self, sender: PathLink, receiver: PathLink | None) -> list[PathLink]:
+        """Returns the interfaces that a frame from ``sender`` to ``receiver`` has to cross, as far as they are known."""
+
+        def side(end: PathLink | None) -> list[PathLink | None]:
+            peer = self.peer(end) if end is not None else None
+            return [end, peer, self.bridge(peer), self.vxlan(end) if end is not None and remote else None]
+
+        remote = receiver is None or receiver.namespace.node_id != sender.namespace.node_id
+        links = {(one.namespace, one.details.name): one for one in (*side(sender), *side(receiver)[::-1]) if one}
+        return list(links.values())
+
+    def summary(self) -> tuple[str, ...]:
+        """Describes where the packet and its reply were seen, with one line for each visit to a namespace."""
+        lines = []
+        for what, leg in (("sent", self.request), ("reply", self.reply)):
+            for space, steps in groupby((one for one in leg if not _is_stray(one)), lambda one: one.namespace):
+                names = dict.fromkeys(f"{one.seen.interface}{' (VXLAN)' if one.seen.tunnel else ''}" for one in steps)
+                lines.append(f"{what}: {space}: {' → '.join(names)}")
+        return tuple(lines)
+
+
+def _is_stray(step: PathStep) -> bool:
+    """Returns whether a bridge flooded the frame to a namespace that it is not meant for."""
+    return step.seen.foreign and not step.link.details.master and bool(step.namespace.at)
+
+
+def _in_order(steps: Iterable[PathStep], node_id: str) -> tuple[PathStep, ...]:
+    """Sorts sightings without comparing the clocks of different nodes. The packet starts on ``node_id``.
+
+    Its TTL only falls. With each TTL, it is first on the node where it got that TTL.
+    """
+    ordered: list[PathStep] = []
+    for _, group in groupby(sorted(steps, key=lambda one: -one.seen.ttl), lambda one: one.seen.ttl):
+        first = ordered[-1].namespace.node_id if ordered else node_id
+        ordered += sorted(group, key=lambda one: (one.namespace.node_id != first, one.namespace.node_id, one.seen.at))
+    return tuple(ordered)

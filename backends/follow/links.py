@@ -1,0 +1,139 @@
+"""Finds what stops a frame between two IP stacks: an interface, a bridge, a queueing discipline or ARP."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.follow.journey import Journey, PathLink, PathStep
+from backends.follow.routes import fault_in, setting_name, sysctl, within
+from backends.follow.transits import Transit
+from backends.quoting import command_line
+
+#: Queueing disciplines that distributions set up. They drop packets only under load.
+_DEFAULT_QDISCS = frozenset({"fq", "fq_codel", "mq", "pfifo_fast"})
+_FILTER_QDISCS = ("ingress", "clsact")
+
+
+def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[NetworkFault]:
+    """Yields the faults of the interfaces in ``segment``. A cause comes before its effect, such as a lost carrier."""
+    for link in segment:
+        if not link.details.up:
+            fix = command_line("ip link set", link.details.name, "up")
+            yield fault_in(link.namespace, FaultCause.INTERFACE_DOWN, f"Interface {link}{_role(journey, link)} is down.", fix)
+    for link in segment:
+        own, space, peer = link.details, link.namespace, journey.peer(link)
+        is_port = own.kind == "vxlan" or (own.kind == "veth" and not own.master and not _has_address(link))
+        if is_port and not own.master and (own.kind == "vxlan" or (peer is not None and _has_address(peer))):
+            bridge = _bridge_for(journey, link, peer)
+            message = f"{link}{_role(journey, link)} is not attached to a bridge."
+            fix = command_line("ip link set", own.name, "master", bridge) if bridge else ""
+            hint = "a program such as NetworkManager may have taken over the interface"
+            yield fault_in(space, FaultCause.INTERFACE_TAKEN_OVER, message, fix, hint)
+        if not own.forwarding and own.up and own.carrier:
+            message = f"The bridge port {link}{_role(journey, link)} is not in the forwarding state."
+            yield fault_in(space, FaultCause.BRIDGE_PORT, message, command_line("bridge link set dev", own.name, "state", 3))
+    isolated = [one for one in segment if one.details.isolated]
+    if len(isolated) > 1 and isolated[0].namespace == isolated[1].namespace:
+        first, second = isolated[0].details.name, isolated[1].details.name
+        message = f"The bridge ports {first} and {isolated[1]} are isolated from each other."
+        fix = command_line("bridge link set dev", second, "isolated", "off")
+        yield fault_in(isolated[0].namespace, FaultCause.BRIDGE_PORT, message, fix)
+    tunnels = [one for one in segment if one.details.kind == "vxlan"]
+    if len({(one.details.port, one.details.vni) for one in tunnels}) > 1:
+        ends = " and ".join(f"{one} (port {one.details.port}, VNI {one.details.vni})" for one in tunnels)
+        yield fault_in(tunnels[-1].namespace, FaultCause.VXLAN_BLOCKED, f"The VXLAN devices differ: {ends}.")
+    for link in segment:
+        if 0 < link.details.mtu < size - 4:  # drivers leave room for a VLAN tag
+            message = f"{link}{_role(journey, link)} has an MTU of {link.details.mtu}, and drops packets of {size} bytes."
+            fix = command_line("ip link set", link.details.name, "mtu", max(one.details.mtu for one in segment))
+            yield fault_in(link.namespace, FaultCause.MTU, message, fix, "connections open, then hang")
+    for link in segment:
+        if link.details.up and not link.details.carrier and link.details.kind != "bridge":
+            message = f"Interface {link} has no carrier: its cable or its other end is down."
+            yield fault_in(link.namespace, FaultCause.INTERFACE_DOWN, message)
+
+
+def _has_address(link: PathLink) -> bool:
+    return any(not text.startswith("fe80") for text in link.details.addresses)
+
+
+def _role(journey: Journey, link: PathLink) -> str:
+    """Says which container a bridge port belongs to, since its own name does not."""
+    peer = journey.peer(link) if not _has_address(link) else None
+    return f", the veth of {peer.namespace.label}," if peer is not None and peer.namespace.label else ""
+
+
+def _bridge_for(journey: Journey, port: PathLink, peer: PathLink | None) -> str:
+    bridges = [one.details for one in journey.links if one.namespace == port.namespace and one.details.kind == "bridge"]
+    inside = [text.partition("/")[0] for text in (peer.details.addresses if peer is not None else ())]
+    for bridge in bridges:
+        subnets = [text for text in bridge.addresses if not text.startswith("fe80")]
+        if port.namespace.at or any(within(address, subnet) for address in inside for subnet in subnets):
+            return bridge.name
+    return ""
+
+
+def traffic_control(journey: Journey, links: Iterable[PathLink], *, counted: bool) -> NetworkFault | None:
+    """Blames a queueing discipline on one of ``links``.
+
+    With ``counted``, it must have dropped packets. Otherwise any that can hold filters will do: a redirect counts none.
+    """
+    for link in links:
+        for queue in journey.captures[link.namespace].queues:
+            if queue.interface != link.details.name or queue.kind in _DEFAULT_QDISCS:
+                continue
+            if queue.drops > 0 if counted else queue.kind in _FILTER_QDISCS:
+                message = f"Traffic control on {link}{_role(journey, link).rstrip(',')} stops the packets: its {queue.kind} qdisc."
+                where = queue.kind if queue.kind in _FILTER_QDISCS else "root"
+                fix = command_line("tc qdisc del dev", queue.interface, where)
+                count = f"it dropped or held back {queue.drops} during the test" if counted else "nothing else there stops them"
+                return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, fix, count)
+    return None
+
+
+def xdp(links: Iterable[PathLink]) -> NetworkFault | None:
+    """Blames an XDP program, which drops packets before any capture sees them."""
+    link = next((one for one in links if one.details.xdp), None)
+    if link is None:
+        return None
+    message = f"The packets vanish at {link}, which has an XDP program."
+    show = command_line("ip -d link show", link.details.name)
+    return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, "", f"{show} names the program")
+
+
+def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFault | None:
+    """Returns a fault if the sender's neighbour entry for the next hop is not the MAC address of its owner."""
+    cached, address = transit.routing.next_mac if transit.routing is not None else None, transit.next_hop
+    for link in (sender, owner):
+        if not link.details.arp and link.details.kind in ("", "veth", "bridge", "macvlan") and link.details.mac.strip("0:"):
+            fix = command_line("ip link set", link.details.name, "arp", "on")
+            return fault_in(link.namespace, FaultCause.KERNEL_SETTING, f"ARP is switched off on {link}.", fix)
+    if not cached or cached == owner.details.mac or not owner.details.mac:
+        return None
+    message = f"{transit.namespace} sends {transit.what} for {address} to the wrong MAC address."
+    fix = command_line("ip neigh del", address, "dev", sender.details.name)
+    entry = f"its neighbour entry is {cached}, but {owner} has {owner.details.mac}"
+    hint = "the entry is static or out of date, or another host uses the same IP address"
+    return fault_in(transit.namespace, FaultCause.STALE_NEIGHBOUR, message, fix, entry, hint)
+
+
+def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> NetworkFault | None:
+    """Returns a fault if a bridge sent the frame to another port than the one that leads to ``owner``."""
+    right = journey.peer(owner)
+    used = [one.link for one in tail if one.seen.outgoing and journey.bridge(one.link) == journey.bridge(right)]
+    if right is None or not right.details.master or len(used) != 1 or used[0] == right:
+        return None
+    name = used[0].details.name
+    message = f"The bridge of {right.namespace} sends frames for {owner.namespace.label} to {name}, not to {right.details.name}."
+    fix = command_line("bridge fdb del", owner.details.mac, "dev", name, "master")
+    return fault_in(right.namespace, FaultCause.STALE_FORWARDING, message, fix, "its forwarding entry (bridge fdb) is wrong")
+
+
+def arp_ignored(journey: Journey, owner: PathLink) -> NetworkFault | None:
+    settings = journey.captures[owner.namespace].settings
+    for name in (f"ipv4/conf/{one}/arp_ignore" for one in ("all", owner.details.name)):
+        if settings.get(name, 0) > 2:
+            message = f"{owner.namespace} ignores ARP requests: {setting_name(name)} is {settings[name]}."
+            return fault_in(owner.namespace, FaultCause.KERNEL_SETTING, message, sysctl(name, 0))
+    return None

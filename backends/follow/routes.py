@@ -1,0 +1,240 @@
+"""Finds the policy rule and the route behind a routing decision, and says when one of them is at fault."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from ipaddress import ip_address, ip_interface, ip_network
+
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.firewall.packet import Packet
+from backends.follow.journey import Journey, PathNamespace
+from backends.follow.transits import Transit
+from backends.probe.packet_responses import PolicyRule, RoutingState, TableRoute
+from backends.quoting import command_line, join
+
+_MAIN, _LOCAL = 254, 255
+_STANDARD_RULES = (PolicyRule(priority=0, table=_LOCAL), PolicyRule(priority=32766, table=_MAIN))
+
+
+def fault_in(namespace: PathNamespace, cause: FaultCause, message: str, fix: str = "", *evidence: str) -> NetworkFault:
+    """Returns a fault whose ``fix`` has to run in ``namespace``."""
+    node = namespace.node
+    return NetworkFault(cause, message, FaultLocation(node), namespace.command(fix), node, tuple(filter(None, evidence)))
+
+
+def within(address: str, subnet: str) -> bool:
+    return not subnet or (bool(address) and ip_address(address) in ip_network(subnet, strict=False))
+
+
+@dataclass(frozen=True, slots=True)
+class RouteChoice:
+    """The rule and the route that decide where packets to ``address`` go. Neither is set if there is no route."""
+
+    address: str
+    rule: PolicyRule | None = None
+    route: TableRoute | None = None
+
+    @property
+    def rejects(self) -> bool:
+        return self.route is None or self.route.kind not in ("", "local")
+
+    @property
+    def by_policy(self) -> bool:
+        return self.rule is not None and (bool(self.rule.kind) or self.rule.table not in (_MAIN, _LOCAL))
+
+    @property
+    def is_special(self) -> bool:
+        """True unless it is the main table's default route, or a route that the kernel added by itself."""
+        route = self.route
+        if self.by_policy or route is None:
+            return self.by_policy
+        return self.rejects or not (route.connected or route.kind == "local" or route.to.endswith("/0"))
+
+    def __str__(self) -> str:
+        route = f"route '{' '.join(_route_arguments(self.route))}'" if self.route is not None else ""
+        if self.rule is None or not self.by_policy:
+            return f"the {route}"
+        rule = f"policy rule {self.rule.priority} '{_rule_text(self.rule)}'"
+        return f"{rule} with the {route}" if route else rule
+
+    @property
+    def removal(self) -> str:
+        """The command that stops this choice from applying."""
+        ip, rule = "ip -6" if ":" in self.address else "ip", self.rule
+        if rule is not None and self.by_policy:
+            if rule.kind or (rule.destination and not rule.inverted) or rule.priority < 2:
+                return f"{ip} {command_line('rule del pref', rule.priority)}"
+            # A wide rule serves other traffic, such as a VPN's.
+            return f"{ip} {command_line('rule add to', self.address, 'lookup', 'main', 'pref', rule.priority - 1)}"
+        return f"{ip} route del {join(_route_arguments(self.route))}" if self.route is not None else ""
+
+
+def _route_arguments(route: TableRoute) -> list[str]:
+    to = "default" if route.to.endswith("/0") else route.to
+    options = {"via": route.gateway, "dev": "" if route.kind else route.interface, "metric": route.metric}
+    options["table"] = route.table if route.table != _MAIN else ""
+    return [*filter(None, (route.kind, to)), *(str(word) for pair in options.items() if pair[1] for word in pair)]
+
+
+def _rule_text(rule: PolicyRule) -> str:
+    ports = {name: "-".join(map(str, dict.fromkeys(both or ()))) for name, both in (("sport", rule.source_ports), ("dport", rule.ports))}
+    selectors = {"from": rule.source or "all", "to": rule.destination, "iif": rule.interface, "ipproto": rule.protocol}
+    selectors |= {**ports, "fwmark": hex(rule.mark) if rule.mark else ""}
+    words = [f"{name} {value}" for name, value in selectors.items() if value]
+    return " ".join(filter(None, ("not" if rule.inverted else "", *words, rule.kind or f"lookup {rule.table}")))
+
+
+def choose(state: RoutingState, packet: Packet, destination: str, *, marked: bool = False) -> RouteChoice:
+    """Repeats the kernel's route lookup. With ``marked``, rules for any firewall mark match."""
+    for rule in sorted(state.policy or _STANDARD_RULES, key=lambda one: one.priority):
+        ports = ((rule.source_ports, packet.source_port), (rule.ports, packet.port))
+        matches = (
+            within(packet.source, rule.source)
+            and within(destination, rule.destination)
+            and rule.interface in ("", packet.in_interface or "lo")
+            and rule.protocol in ("", packet.protocol)
+            and all(limits is None or limits[0] <= port <= limits[1] for limits, port in ports)
+            and (marked or not rule.mark)
+        )
+        if rule.other or matches == rule.inverted:
+            continue
+        if rule.kind:
+            return RouteChoice(destination, rule)
+        routes = [one for one in state.routes if one.table == rule.table and within(destination, one.to)]
+        best = max(routes, key=lambda one: (_length(one), -one.metric), default=None)
+        if best is not None and best.kind != "throw" and _length(best) > rule.suppressed:
+            return RouteChoice(destination, rule, best)
+    return RouteChoice(destination)
+
+
+def _length(route: TableRoute) -> int:
+    return int(route.to.partition("/")[2])
+
+
+def choice_of(transit: Transit) -> RouteChoice | None:
+    """Returns how the packet was routed. A firewall mark explains a departure that the plain lookup does not."""
+    if transit.routing is None:
+        return None
+    plain, marked = (choose(transit.routing, transit.packet, transit.destination, marked=one) for one in (False, True))
+    used = transit.departure.seen.interface if transit.departure is not None else ""
+    by_mark = marked.route is not None and marked.route.interface == used != transit.routing.route.interface
+    return marked if by_mark else plain
+
+
+def blame_choice(transit: Transit, choice: RouteChoice, *evidence: str) -> NetworkFault:
+    space, route = transit.namespace, choice.route
+    to = f"{transit.what} to {choice.address}"
+    effect = f"discards {to}" if choice.rejects or route is None else f"sends {to} via {route.gateway or route.interface}"
+    message = f"{'In' if space.at else 'On'} {space}, {choice} {effect}."
+    return fault_in(space, FaultCause.NO_ROUTE, message, choice.removal, *evidence)
+
+
+def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
+    """Returns why the namespace refuses to route the packet, if it does."""
+    state, choice, space = transit.routing, choice_of(transit), transit.namespace
+    if state is None or choice is None:
+        return None
+    if transit.arrival is not None and transit.destination not in transit.packet.local_addresses:
+        if off := _forwarding_off(journey, transit):
+            return off
+    if not state.route.problem:
+        return None
+    lookup = f"ip route get {transit.destination}: {state.route.problem}"
+    if choice.rejects and choice.is_special:
+        return blame_choice(transit, choice, lookup)
+    if choice.route is None:
+        message = f"{space} has no route to {transit.destination}, and no default route."
+        return replace(fault_in(space, FaultCause.NO_ROUTE, message, "", lookup), fix=default_route(journey, transit))
+    return _source_refused(journey, transit, state)
+
+
+def default_route(journey: Journey, transit: Transit) -> str:
+    """Returns the command that points a container's default route at its node's bridge; empty if there is none."""
+    namespace, address = transit.namespace, transit.destination
+    for link in journey.links:
+        bridge = journey.bridge(journey.peer(link)) if link.namespace == namespace and namespace.at else None
+        for text in bridge.details.addresses if bridge is not None and not bridge.namespace.at else ():
+            if (":" in text) == (":" in address) and not ip_interface(text).is_link_local:
+                return namespace.command(command_line("ip route replace default via", text.partition("/")[0]))
+    return ""
+
+
+def _forwarding_off(journey: Journey, transit: Transit) -> NetworkFault | None:
+    space, settings = transit.namespace, journey.captures[transit.namespace].settings
+    own = f"ipv4/conf/{transit.packet.in_interface}/forwarding"
+    name = "ipv6/conf/all/forwarding" if ":" in transit.destination else own
+    if settings.get(name, 1) or not (not space.at or "_" in space.at):  # only nodes and load balancers should forward
+        return None
+    name = "ipv4/ip_forward" if name == own and not settings.get("ipv4/ip_forward", 1) else name
+    cause = FaultCause.VIP_FORWARDING if space.at else FaultCause.FORWARDING_OFF
+    message = f"IP forwarding is off on {space}: it does not pass {transit.what} on to {transit.destination}."
+    return fault_in(space, cause, message, sysctl(name, 1), f"{setting_name(name)} is 0")
+
+
+def setting_name(path: str) -> str:
+    """Returns the name that ``sysctl`` uses, which has slashes for the dots in an interface's name."""
+    return "net." + path.translate(str.maketrans("./", "/."))
+
+
+def sysctl(path: str, value: int) -> str:
+    return command_line("sysctl -w", f"{setting_name(path)}={value}")
+
+
+def _source_refused(journey: Journey, transit: Transit, state: RoutingState) -> NetworkFault | None:
+    """Explains a lookup that fails because of the packet's source: its address is ours, or fails ``rp_filter``."""
+    space, packet, back = transit.namespace, transit.packet, state.back
+    if back is None:
+        return None
+    if back.local:
+        message = f"{space} has the sender's address {packet.source} itself, so it ignores {transit.what} from there."
+        return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message)
+    settings, name = journey.captures[space].settings, f"ipv4/conf/{packet.in_interface}/rp_filter"
+    mode = max(settings.get(name, 0), settings.get("ipv4/conf/all/rp_filter", 0))
+    if not mode or back.interface == packet.in_interface:
+        return None
+    returning = Packet(packet.traversal, packet.protocol, transit.destination, packet.source)
+    choice = choose(state, returning, packet.source)
+    leads = f"leads via {back.interface}" if back.interface else "is missing"
+    message = (
+        f"The reverse path filter of {space} drops {transit.what} from {packet.source}: "
+        f"they arrive on {packet.in_interface}, but the route back {leads}."
+    )
+    # Loosening the filter alone would send the replies down the same wrong route.
+    fix = choice.removal if choice.is_special else sysctl(name, 2) if back.interface else ""
+    evidence = (f"rp_filter is {mode}", f"the route back is {choice}" if choice.rule is not None else "")
+    return fault_in(space, FaultCause.REVERSE_PATH_FILTER, message, fix, *evidence)
+
+
+def misrouted(journey: Journey, transit: Transit) -> NetworkFault | None:
+    """Returns a fault if the packet was routed away from a destination that is known to be elsewhere."""
+    state, choice, space = transit.routing, choice_of(transit), transit.namespace
+    route = choice.route if choice is not None else None
+    if state is None or choice is None or route is None or choice.rejects:
+        return None
+    to, plan = transit.destination, journey.plan
+    home = plan.servers.get(to) or next((id for id, one in plan.node_addresses.items() if one == to), space.node_id)
+    link = journey.link(space, route.interface)
+    if home != space.node_id and route.kind == "local":
+        message = f"{space} has the address {to} itself, on {route.interface}: {transit.what} to it never leave."
+        own = next((text for text in link.details.addresses if text.partition("/")[0] == to), "")
+        fix = command_line("ip address del", own, "dev", route.interface) if own else ""
+        return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, fix)
+    if route.connected and home != space.node_id and journey.is_node_local(link) and not transit.packet.is_reply:
+        return overlap(transit, route)
+    if not choice.is_special:
+        return None
+    direct = [one for one in state.routes if one.connected and one.table == _MAIN and within(to, one.to)]
+    if direct and (route.gateway or route.interface not in {one.interface for one in direct}):
+        return blame_choice(transit, choice, f"{to} is directly connected to {direct[0].interface}")
+    if link.details.kind == "dummy" or not link.details.carrier:
+        return blame_choice(transit, choice, f"{route.interface} leads nowhere")
+    return None
+
+
+def overlap(transit: Transit, route: TableRoute) -> NetworkFault:
+    message = (
+        f"{transit.destination} is in {route.to}, the subnet of {route.interface} on {transit.namespace}, "
+        f"where no container has it: {transit.what} to it never leave the node."
+    )
+    hint = "if it is another machine's address, give that Docker network a different subnet"
+    return fault_in(transit.namespace, FaultCause.SUBNET_OVERLAP, message, "", hint)

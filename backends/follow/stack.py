@@ -1,0 +1,119 @@
+"""Finds what stops or redirects a packet inside an IP stack, apart from routing: the firewall, NAT and the kernel."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import ip_address, ip_network
+
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.firewall.decide import Decision
+from backends.firewall.packet import Packet
+from backends.follow.journey import Journey, PathNamespace
+from backends.follow.routes import fault_in, setting_name, sysctl, within
+from backends.follow.transits import Transit
+from backends.quoting import command_line, join
+from backends.state.wording import plural
+
+
+def firewall_fault(namespace: PathNamespace, packet: Packet, decision: Decision, *, tunnel: bool = False) -> NetworkFault:
+    port = packet.source_port if packet.is_reply else packet.port
+    if tunnel:
+        traffic = f"VXLAN packets from {packet.source} to {packet.destination} (UDP {port})"
+    elif packet.protocol in ("tcp", "udp"):
+        service = f"{packet.protocol.upper()} port {port}"
+        traffic = f"replies from {service} of {packet.source}" if packet.is_reply else f"traffic to {service} of {packet.destination}"
+    else:
+        traffic = f"{'ARP requests for' if packet.protocol == 'arp' else f'{packet.size}-byte pings to'} {packet.destination}"
+    tool = f" ({decision.owner})" if decision.owner else ""
+    message = f"The firewall {'in' if namespace.at else 'on'} {namespace}{tool} {decision.action or 'drops'} {traffic}."
+    count = f"it matched {plural(decision.packets, 'packet')} during the test" if decision.packets else ""
+    cause = FaultCause.VXLAN_BLOCKED if tunnel else FaultCause.FIREWALL
+    return fault_in(namespace, cause, message, decision.fix, decision.rule, count, decision.note)
+
+
+def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
+    """Returns a fault if NAT gave a request a destination or source that cannot work."""
+    plan, space, packet, decision = journey.plan, transit.namespace, transit.packet, transit.decision()
+    rule = decision.rewrite if decision is not None else None
+    fix, text = (rule.fix, rule.rule) if rule is not None else ("", "")
+    if transit.translated is not None:
+        address, port = transit.translated
+        relays = {one for other in journey.captures if "_" in other.at for one in journey.addresses(other)}
+        is_expected = address in {packet.destination, *plan.servers, *relays} and port in {packet.port, *plan.ports}
+        # Without a known server, a rule of Docker's leads to a container that publishes the port.
+        if not is_expected and rule is not None and (plan.servers or rule.owner != "Docker"):
+            message = f"A NAT rule {'in' if space.at else 'on'} {space} redirects port {packet.port} of {packet.destination} to port {port} of {address}."
+            cause = FaultCause.STALE_PORT_RULE if rule.owner == "Docker" else FaultCause.FIREWALL
+            return fault_in(space, cause, message, fix, text, rule.note)
+    sent = transit.departure.seen.source if transit.departure is not None and not transit.is_tunnel else ""
+    if sent and sent != packet.source and packet.source and sent not in packet.local_addresses:
+        message = f"A NAT rule on {space} changes the source address to {sent}, which it does not have: no reply returns."
+        return fault_in(space, FaultCause.FIREWALL, message, fix, text)
+    return None
+
+
+def not_masqueraded(journey: Journey, transit: Transit) -> NetworkFault | None:
+    """Returns a fault if a request left its node with the private address of a bridge network, and got no reply."""
+    arrival, departure, source = transit.arrival, transit.departure, transit.packet.source
+    if arrival is None or departure is None or departure.seen.source != source or not ip_address(source).is_private:
+        return None
+    if not journey.is_node_local(arrival.link) or journey.is_node_local(departure.link):
+        return None
+    if any(one.link == departure.link and not one.seen.outgoing for one in journey.steps("reply", "reset")):
+        return None
+    bridge = arrival.link.details
+    subnet = next((str(ip_network(text, strict=False)) for text in bridge.addresses if within(source, text)), source)
+    rule = join(("-s", subnet, "!", "-o", bridge.name, "-j", "MASQUERADE"))
+    message = f"Packets leave {transit.namespace} with the container's private address {source}: no reply can return."
+    fix = f"{'ip6tables' if ':' in source else 'iptables'} -t nat -I POSTROUTING {rule}"
+    hint = "Docker adds that rule when it starts, unless iptables or enable_ip_masquerade is false"
+    return fault_in(transit.namespace, FaultCause.DOCKER_RULES_LOST, message, fix, f"no MASQUERADE rule applies to {subnet}", hint)
+
+
+def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
+    """Yields the reasons, other than routes and firewall rules, for which the kernel dropped the packet here."""
+    space, packet, capture = transit.namespace, transit.packet, journey.captures[transit.namespace]
+    count, limit = (capture.settings.get(f"netfilter/nf_conntrack_{name}", 0) for name in ("count", "max"))
+    if 0 < limit <= count:
+        message = f"The conntrack table of {space} is full, so it drops new connections."
+        fix = sysctl("netfilter/nf_conntrack_max", max(2 * limit, 262144))
+        yield fault_in(space.host, FaultCause.KERNEL_SETTING, message, fix, f"{count} of {limit} entries")
+    if transit.arrival is not None and not transit.is_local and transit.arrival.seen.ttl <= 1 and not transit.is_tunnel:
+        yield _expired(journey, transit)
+    direction = "out" if transit.arrival is None else "in" if transit.is_local else "fwd"
+    for policy in transit.routing.ipsec if transit.routing is not None else ():
+        source = packet.source or (transit.routing.route.source if transit.routing is not None else "")
+        applies = policy.direction == direction or (direction, policy.direction) == ("fwd", "out")
+        if applies and within(source, policy.source) and within(transit.destination, policy.destination) and policy.port in (0, packet.port):
+            effect = "blocks" if policy.blocks else "requires encryption for"
+            message = f"An IPsec policy on {space} {effect} {transit.what} from {policy.source} to {policy.destination}."
+            fix = command_line("ip xfrm policy delete index", policy.index, "dir", policy.direction)
+            yield fault_in(space, FaultCause.ENCRYPTION, message, fix, "it is not one of Docker's; ip xfrm policy lists it")
+    if transit.is_local and capture.counters.get("InCsumErrors"):
+        yield _corrupt(journey, transit)
+    off = f"ipv6/conf/{packet.in_interface}/disable_ipv6"
+    if ":" in packet.destination and capture.settings.get(off):
+        yield fault_in(space, FaultCause.KERNEL_SETTING, f"IPv6 is switched off on {packet.in_interface} of {space}.", sysctl(off, 0))
+
+
+def _expired(journey: Journey, transit: Transit) -> NetworkFault:
+    leg = journey.reply if transit.packet.is_reply else journey.request
+    sender, name = leg[0].namespace, "ipv4/ip_default_ttl"
+    message = f"The TTL of the {transit.what} runs out on {transit.namespace}: they leave {sender} with {leg[0].seen.ttl}."
+    if (ttl := journey.captures[sender].settings.get(name, 64)) == leg[0].seen.ttl < 8:
+        return fault_in(sender, FaultCause.KERNEL_SETTING, message, sysctl(name, 64), f"{setting_name(name)} is {ttl}")
+    return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", "a routing loop or a TTL rule lowers it")
+
+
+def _corrupt(journey: Journey, transit: Transit) -> NetworkFault:
+    leg = journey.reply if transit.arrival and transit.arrival.seen.role == "reply" else journey.request
+    count = f"{plural(journey.captures[transit.namespace].counters['InCsumErrors'], 'packet')} with a bad checksum"
+    others = (one for one in reversed(leg) if one.namespace.node_id != transit.namespace.node_id and one.seen.outgoing)
+    sender = next((one.link for one in others if not one.namespace.at), None)
+    if sender is None:
+        message = f"{transit.namespace} drops the {transit.what} as corrupt."
+        return fault_in(transit.namespace, FaultCause.CHECKSUM_OFFLOAD, message, "", count)
+    message = f"{transit.what.capitalize()} from {sender.namespace} are dropped as corrupt by {transit.namespace}."
+    fix = command_line("ethtool -K", sender.details.name, "tx-checksum-ip-generic", "off")
+    hint = "the NIC, or a hypervisor's virtual NIC, miscalculates the checksums of VXLAN packets"
+    return fault_in(sender.namespace, FaultCause.CHECKSUM_OFFLOAD, message, fix, count, hint)

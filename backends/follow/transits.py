@@ -1,0 +1,190 @@
+"""Derives from a journey each time that the packet passed through a namespace's IP stack: its routes and firewall."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from backends.firewall.decide import Decision, decide
+from backends.firewall.packet import Packet, Traversal
+from backends.follow.journey import Journey, PathLink, PathNamespace, PathStep
+from backends.probe.packet_responses import PacketSighting, RoutingState
+from backends.probe.responses import Rules
+
+#: Bytes that VXLAN adds to a packet.
+_VXLAN_OVERHEAD = 50
+
+
+@dataclass(frozen=True, slots=True)
+class Transit:
+    """One pass through an IP stack. Without ``arrival`` the packet starts here; without ``departure`` it ends here."""
+
+    namespace: PathNamespace
+    packet: Packet
+    arrival: PathStep | None = None
+    departure: PathStep | None = None
+    is_tunnel: bool = False
+    """True for the outer packet of VXLAN."""
+    translated: tuple[str, int] | None = None
+    """The destination after NAT, if it is known to differ."""
+    routing: RoutingState | None = None
+    rules: Rules | None = None
+    before: Rules | None = None
+    """The rules before the packet was sent again, for their counters."""
+
+    @property
+    def destination(self) -> str:
+        return self.translated[0] if self.translated else self.packet.destination
+
+    @property
+    def what(self) -> str:
+        return "VXLAN packets" if self.is_tunnel else "replies" if self.packet.is_reply else "packets"
+
+    @property
+    def is_local(self) -> bool:
+        """True if the packet is for this namespace itself."""
+        return self.arrival is not None and self.routing is not None and self.routing.route.local
+
+    @property
+    def next_hop(self) -> str:
+        return (self.routing.route.gateway if self.routing is not None else "") or self.destination
+
+    def decision(self) -> Decision | None:
+        """Returns what the firewall does with the packet; ``None`` if its rules could not be read."""
+        if self.rules is None:
+            return None
+        route = self.routing.route if self.routing is not None else None
+        packet = replace(self.packet, traversal=Traversal.INPUT) if self.is_local else self.packet
+        if route is not None and not self.is_local:
+            packet = replace(packet, out_interface=route.interface, source=packet.source or route.source)
+        if packet.is_reply and self.translated is not None:  # conntrack has reversed the request's source NAT
+            packet = replace(packet, destination=self.translated[0], port=self.translated[1])
+        return decide(self.rules, packet, self.before)
+
+
+@dataclass(frozen=True, slots=True)
+class Leg:
+    """One direction of a packet's journey."""
+
+    steps: tuple[PathStep, ...] = ()
+    transits: tuple[Transit, ...] = ()
+    tunnel: tuple[Transit, ...] = ()
+    """If the packet was last seen entering a VXLAN tunnel, the transits of the outer packet."""
+
+    @property
+    def tail(self) -> tuple[PathStep, ...]:
+        """The sightings from the last transit's departure on."""
+        departure = self.transits[-1].departure
+        return self.steps[self.steps.index(departure) :] if departure is not None else ()
+
+
+def request_leg(journey: Journey) -> Leg:
+    plan = journey.plan
+    first = journey.request[0].seen if journey.request else None
+    ports = (0, 0) if plan.protocol == "icmp" else (journey.mark, plan.port)
+    packet = Packet(Traversal.OUTPUT, plan.protocol, first.source if first else "", plan.destination, *ports, plan.size)
+    return _leg(journey, journey.request, Transit(plan.client, packet))
+
+
+def reply_leg(journey: Journey, request: Leg) -> Leg | None:
+    """Returns the reply's leg. If no reply was seen, it consists of the reply that the server would have sent."""
+    last = request.transits[-1]
+    if last.arrival is not None and last.departure is None and last.destination in journey.addresses(last.namespace):
+        sent = last.packet
+        packet = Packet(Traversal.OUTPUT, sent.protocol, last.destination, sent.source, sent.port, sent.source_port)
+        leg = _leg(journey, journey.reply, Transit(last.namespace, replace(packet, size=sent.size, is_reply=True)))
+    else:
+        leg = _leg(journey, journey.reply, None)
+    # A reply goes back to the address that the request had when it entered the namespace.
+    senders = {one.namespace: one.packet for one in request.transits if one.arrival and one.departure}
+    transits = [
+        replace(one, translated=(sent.source, sent.source_port))
+        if one.translated is None and (sent := senders.get(one.namespace)) and sent.source != one.packet.destination
+        else one
+        for one in leg.transits
+    ]
+    return replace(leg, transits=tuple(transits)) if transits else None
+
+
+def _leg(journey: Journey, steps: tuple[PathStep, ...], origin: Transit | None) -> Leg:
+    transits = _transits(journey, [one for one in steps if not one.seen.tunnel], origin, tunnel=False)
+    leg = Leg(steps, transits)
+    if not transits or transits[-1].departure is None:
+        return leg
+    last, tail = transits[-1], leg.tail
+    entered = [one for one in tail if not one.seen.outgoing and not one.seen.foreign or one.link.details.master]
+    owner = journey.owner(last.destination, tail[0].link)
+    here = last.namespace.node_id
+    far = owner.namespace.node_id if owner is not None else journey.plan.servers.get(last.destination, here)
+    devices = [one for one in tail if one.link.details.kind == "vxlan"]
+    if devices and far != here and all(one.seen.outgoing for one in devices):
+        outer = [one for one in tail if one.seen.tunnel]
+        ends = [journey.plan.node_addresses.get(id, "") for id in (here, far)]
+        packet = Packet(Traversal.OUTPUT, "udp", ends[0], ends[1], 0, journey.plan.data_port)
+        packet = _packet(journey, outer[0].seen, Traversal.OUTPUT) if outer else packet
+        start = Transit(last.namespace.host, replace(packet, size=last.packet.size + _VXLAN_OVERHEAD), is_tunnel=True)
+        if not journey.plan.encrypted and packet.destination and start.namespace in journey.captures:
+            return replace(leg, tunnel=_transits(journey, outer, start, tunnel=True))
+    # With br_netfilter, a packet for the bridge's own address is filtered before it appears on the bridge.
+    port = next((one for one in reversed(entered) if not one.seen.outgoing), None)
+    bridge = journey.bridge(port.link) if port is not None and not port.seen.foreign else None
+    if port is not None and bridge is not None and port is tail[-1]:
+        arrival = port._replace(link=bridge)
+        return Leg((*steps, arrival), (*transits, _arrived(journey, arrival, port.link)))
+    return leg
+
+
+def _transits(
+    journey: Journey, steps: Sequence[PathStep], origin: Transit | None, *, tunnel: bool
+) -> tuple[Transit, ...]:
+    transits = [] if origin is None else [origin]
+    for before, step in zip((None, *steps), steps, strict=False):
+        if journey.bridge(step.link) is not None or step.link.details.master:
+            continue
+        if not step.seen.outgoing and not step.seen.foreign:
+            port = before.link if before is not None and journey.bridge(before.link) == step.link else None
+            if transits and transits[-1].departure is None and transits[-1].arrival is not None:
+                transits.pop()  # it only passed the parent of a VLAN or ipvlan interface
+            transits.append(_arrived(journey, step, port))
+        elif step.seen.outgoing and transits and (last := transits[-1]).namespace == step.namespace:
+            to = (step.seen.destination, step.seen.port)
+            changed = not tunnel and to != (last.packet.destination, last.packet.port)
+            if last.departure is None:
+                transits[-1] = replace(last, departure=step, translated=to if changed else None)
+    own = {one.namespace: journey.addresses(one.namespace) for one in transits}
+    return tuple(replace(one, packet=replace(one.packet, local_addresses=own[one.namespace])) for one in transits)
+
+
+def _arrived(journey: Journey, step: PathStep, port: PathLink | None) -> Transit:
+    packet = replace(
+        _packet(journey, step.seen, Traversal.FORWARD),
+        in_interface=step.link.details.name,
+        in_port=port.details.name if port is not None else "",
+        local_addresses=journey.addresses(step.namespace),
+    )
+    return Transit(step.namespace, packet, step, is_tunnel=step.seen.tunnel is not None)
+
+
+def _packet(journey: Journey, seen: PacketSighting, traversal: Traversal) -> Packet:
+    if seen.tunnel is not None:
+        source, destination, source_port = seen.tunnel
+        size = seen.size + _VXLAN_OVERHEAD
+        return Packet(traversal, "udp", source, destination, source_port, journey.plan.data_port, size)
+    ends = (seen.source, seen.destination, seen.source_port, seen.port)
+    return Packet(traversal, seen.protocol, *ends, seen.size, is_reply=seen.role == "reply")
+
+
+def bridged(journey: Journey, port: PathStep, out_port: PathLink | None) -> Packet:
+    """Returns the packet as a bridge's firewall rules see it, after it has entered through ``port``."""
+    bridge, six = journey.bridge(port.link), ":" in port.seen.destination
+    name = bridge.details.name if bridge is not None else ""
+    calls = journey.captures[port.namespace].settings.get(f"bridge/bridge-nf-call-ip{'6' if six else ''}tables", 0)
+    return replace(
+        _packet(journey, port.seen, Traversal.BRIDGE),
+        in_interface=name,
+        out_interface=name,
+        in_port=port.link.details.name,
+        out_port=out_port.details.name if out_port is not None else "",
+        local_addresses=journey.addresses(port.namespace),
+        bridge_netfilter=bool(calls),
+    )
