@@ -22,7 +22,7 @@ _COUNTER_TIMEOUT = 0.15
 #: Seconds for a request to a node, and for a whole capture.
 _REQUEST_TIMEOUT, _CAPTURE_TIMEOUT = 3.0, 8.0
 #: Source ports for test packets: above Linux's ephemeral ports, so that no real connection has one.
-_PORTS = range(61000, 65532, MARKS)
+_PORTS = range(61024, 65504, MARKS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,9 +46,9 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
         return None
     request = request_leg(journey)
     steps = (*journey.request, *journey.reply, *journey.steps("arp request"))
-    namespaces = {plan.client, *(space for one in steps for space in (one.namespace, one.namespace.host))}
+    namespaces = {plan.client, *(one.namespace for one in steps), *(one.host for one in plan.namespaces)}
     before = await _read_rules(probes, namespaces & journey.captures.keys())
-    await _send(probes, plan, secrets.choice(_PORTS), _COUNTER_TIMEOUT, 1)
+    await _send(probes, plan, secrets.choice(_PORTS), _COUNTER_TIMEOUT)
     rules = await _read_rules(probes, before)
 
     async def inspect(transit: Transit) -> Transit:
@@ -102,7 +102,7 @@ async def _capture(probes: NodeProbePool, plan: FollowPlan) -> Journey | None:
 
     async def send() -> SentPacket | None:
         await asyncio.gather(*(event.wait() for event in started.values()))
-        sent = await _send(probes, plan, mark, _REPLY_TIMEOUT, MARKS)
+        sent = await _send(probes, plan, mark, _REPLY_TIMEOUT)
         stops = (probes.request(id, Value, "unfollow", timeout=_REQUEST_TIMEOUT, mark=mark) for id in started)
         await asyncio.gather(*stops)
         return sent
@@ -113,7 +113,7 @@ async def _capture(probes: NodeProbePool, plan: FollowPlan) -> Journey | None:
     return Journey(plan, {one: captures[one] for one in plan.namespaces if one in captures}, sent.mark, sent.result)
 
 
-async def _send(probes: NodeProbePool, plan: FollowPlan, mark: int, limit: float, attempts: int) -> SentPacket | None:
+async def _send(probes: NodeProbePool, plan: FollowPlan, mark: int, limit: float) -> SentPacket | None:
     return await probes.request(
         plan.client.node_id,
         SentPacket,
@@ -126,7 +126,7 @@ async def _send(probes: NodeProbePool, plan: FollowPlan, mark: int, limit: float
         size=plan.size,
         mark=mark,
         limit=limit,
-        attempts=attempts,
+        attempts=plan.attempts,
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.firewall.decide import Decision, Outcome, decide
@@ -21,6 +22,10 @@ class PacketFate:
 
     where: str
     """The last sighting, such as ``last seen entering eth0 on worker1``."""
+    ended: PathNamespace
+    """The last IP stack that the request got to."""
+    address: str = ""
+    """The request's destination there, after NAT."""
     seen: tuple[str, ...] = ()
     """All sightings, in order."""
     fault: NetworkFault | None = None
@@ -29,6 +34,10 @@ class PacketFate:
     """True if ``fault`` names the rule, route, link or setting responsible, and not only the place."""
     delivered: bool = False
     """True if the packet passed the server's routes and firewall."""
+    left: bool = False
+    """True if the packet left for a host on which nothing was captured, and no error came back."""
+    further: tuple[NetworkFault, ...] = ()
+    """Firewall rules on other nodes that would stop the VXLAN traffic next."""
     unread: str = ""
     """Which firewall rules on the path could not be read or evaluated; empty if all of them let the packet pass."""
 
@@ -39,15 +48,34 @@ def explain(followed: FollowedPacket) -> PacketFate:
     leg = reply if reply is not None and journey.reply else request
     last = next((one for one in reversed(leg.steps) if one.link.details.master or not one.seen.foreign), None)
     where = f"{'its reply was ' if leg is reply else ''}last seen {last}" if last else f"it never left {journey.plan.client}"
-    fate = PacketFate(where, journey.summary(), unread=_unread(followed))
+    fate = PacketFate(where, request.transits[-1].namespace, request.transits[-1].destination, journey.summary(), unread=_unread(followed))
     if (fault := next(filter(None, _culprits(followed, leg, delivered)), None)) is not None:
-        return replace(fate, fault=replace(fault, evidence=(*fault.evidence, where)), certain=True)
+        further = tuple(one for one in _tunnel_rules(followed, leg) if one.fix_on != fault.fix_on)[:1]
+        return replace(fate, fault=replace(fault, evidence=(*fault.evidence, where)), certain=True, further=further)
     refusal = journey.refusal
     if leg is request and delivered and (refusal or journey.plan.protocol != "tcp" or _is_overloaded(followed)):
         return replace(fate, delivered=True)
     if leg is request and refusal is not None and (refusal.seen.role == "reset" or journey.result == "refused"):
         return fate if not journey.plan.servers else replace(fate, fault=_place(followed, leg, where, fate.unread))
-    return replace(fate, fault=_place(followed, leg, where, fate.unread))
+    fault = _place(followed, leg, where, fate.unread)
+    left = fault.cause is FaultCause.NO_ANSWER and (leg.tunnel or leg.transits)[-1].departure is not None
+    return replace(fate, fault=fault, left=left)
+
+
+def _tunnel_rules(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault]:
+    """Yields the rules of both nodes that block VXLAN between them, in either direction."""
+    journey = followed.journey
+    for start in leg.tunnel[:1]:
+        ends = (start.packet.source, start.packet.destination)
+        for (source, target), traversal in product((ends, ends[::-1]), (Traversal.OUTPUT, Traversal.INPUT)):
+            own = source if traversal is Traversal.OUTPUT else target
+            for link in (one for one in journey.links if not one.namespace.at and one.details.has_address(own)):
+                packet = replace(start.packet, traversal=traversal, source=source, destination=target)
+                packet = replace(packet, local_addresses=journey.addresses(link.namespace))
+                packet = replace(packet, out_interface=link.details.name) if own == source else replace(packet, in_interface=link.details.name)
+                decision = _decide(followed, link.namespace, packet)
+                if decision is not None and decision.outcome is Outcome.BLOCKS:
+                    yield stack.firewall_fault(link.namespace, packet, decision, tunnel=True)
 
 
 def _is_overloaded(followed: FollowedPacket) -> bool:

@@ -11,6 +11,9 @@ from typing import NamedTuple
 from backends.probe.packet_responses import LinkDetails, NamespaceCapture, PacketSighting
 from backends.quoting import command_line, quote
 
+#: An overlay's namespace is named after this many characters of its ID.
+_OVERLAY_NAME = 10
+
 
 @dataclass(frozen=True, slots=True)
 class PathNamespace:
@@ -29,16 +32,20 @@ class PathNamespace:
     def host(self) -> PathNamespace:
         return PathNamespace(self.node_id, "", self.node)
 
+    @property
+    def is_balancer(self) -> bool:
+        return self.at.startswith(("lb_", "ingress_"))
+
     def command(self, command: str) -> str:
         """Wraps a shell command, so that it runs in this namespace when it is run on the node."""
         if not self.at or not command:
             return command
-        if len(self.at) == 64:
-            enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])}) -n"
-        elif "_" in self.at:
+        if self.is_balancer:
             enter = f"nsenter --net=/run/docker/netns/{quote(self.at)}"
-        else:
+        elif len(self.at) == _OVERLAY_NAME:
             enter = f"nsenter --net=$(ls /run/docker/netns/*-{quote(self.at)})"
+        else:
+            enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])}) -n"
         return f"{enter} sh -c {quote(command)}" if "; " in command or " && " in command else f"{enter} {command}"
 
 
@@ -60,6 +67,8 @@ class FollowPlan:
     node_addresses: Mapping[str, str] = field(default_factory=dict)
     data_port: int = 4789
     encrypted: bool = False
+    attempts: int = 4
+    """How often the packet is sent if it gets a reply, to catch a loss that is not total."""
 
 
 class PathLink(NamedTuple):

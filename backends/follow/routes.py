@@ -163,7 +163,7 @@ def _forwarding_off(journey: Journey, transit: Transit) -> NetworkFault | None:
     space, settings = transit.namespace, journey.captures[transit.namespace].settings
     own = f"ipv4/conf/{transit.packet.in_interface}/forwarding"
     name = "ipv6/conf/all/forwarding" if ":" in transit.destination else own
-    if settings.get(name, 1) or not (not space.at or "_" in space.at):  # only nodes and load balancers should forward
+    if settings.get(name, 1) or (space.at and not space.is_balancer):  # only nodes and load balancers should forward
         return None
     name = "ipv4/ip_forward" if name == own and not settings.get("ipv4/ip_forward", 1) else name
     cause = FaultCause.VIP_FORWARDING if space.at else FaultCause.FORWARDING_OFF

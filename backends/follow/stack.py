@@ -38,7 +38,7 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
     fix, text = (rule.fix, rule.rule) if rule is not None else ("", "")
     if transit.translated is not None:
         address, port = transit.translated
-        relays = {one for other in journey.captures if "_" in other.at for one in journey.addresses(other)}
+        relays = {one for other in journey.captures if other.is_balancer for one in journey.addresses(other)}
         is_expected = address in {packet.destination, *plan.servers, *relays} and port in {packet.port, *plan.ports}
         # Without a known server, a rule of Docker's leads to a container that publishes the port.
         if not is_expected and rule is not None and (plan.servers or rule.owner != "Docker"):
@@ -80,6 +80,17 @@ def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
         yield fault_in(space.host, FaultCause.KERNEL_SETTING, message, fix, f"{count} of {limit} entries")
     if transit.arrival is not None and not transit.is_local and transit.arrival.seen.ttl <= 1 and not transit.is_tunnel:
         yield _expired(journey, transit)
+    route = transit.routing.route if transit.routing is not None else None
+    out = journey.link(space, route.interface).details if route is not None and not route.local else None
+    if out is not None and transit.arrival is not None and 0 < out.mtu < packet.size:
+        message = (
+            f"Packets of {packet.size} bytes do not fit {out.name} on {space} (MTU {out.mtu}), "
+            "and the sender gets no ICMP error that says so."
+        )
+        six = ":" in packet.destination
+        clamp = ("-p", "tcp", "--tcp-flags", "SYN,RST", "SYN", "-j", "TCPMSS", "--set-mss", str(out.mtu - 40 - 20 * six))
+        fix = f"{'ip6tables' if six else 'iptables'} -t mangle -I FORWARD {join(clamp)}"
+        yield fault_in(space, FaultCause.MTU, message, fix, "a firewall drops the ICMP error, so path MTU discovery fails")
     direction = "out" if transit.arrival is None else "in" if transit.is_local else "fwd"
     for policy in transit.routing.ipsec if transit.routing is not None else ():
         source = packet.source or (transit.routing.route.source if transit.routing is not None else "")

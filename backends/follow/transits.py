@@ -120,7 +120,7 @@ def _leg(journey: Journey, steps: tuple[PathStep, ...], origin: Transit | None) 
     if devices and far != here and all(one.seen.outgoing for one in devices):
         outer = [one for one in tail if one.seen.tunnel]
         ends = [journey.plan.node_addresses.get(id, "") for id in (here, far)]
-        packet = Packet(Traversal.OUTPUT, "udp", ends[0], ends[1], 0, journey.plan.data_port)
+        packet = Packet(Traversal.OUTPUT, "udp", ends[0], ends[1], 0, journey.plan.data_port, is_one_way=True)
         packet = _packet(journey, outer[0].seen, Traversal.OUTPUT) if outer else packet
         start = Transit(last.namespace.host, replace(packet, size=last.packet.size + _VXLAN_OVERHEAD), is_tunnel=True)
         if not journey.plan.encrypted and packet.destination and start.namespace in journey.captures:
@@ -169,7 +169,7 @@ def _packet(journey: Journey, seen: PacketSighting, traversal: Traversal) -> Pac
     if seen.tunnel is not None:
         source, destination, source_port = seen.tunnel
         size = seen.size + _VXLAN_OVERHEAD
-        return Packet(traversal, "udp", source, destination, source_port, journey.plan.data_port, size)
+        return Packet(traversal, "udp", source, destination, source_port, journey.plan.data_port, size, is_one_way=True)
     ends = (seen.source, seen.destination, seen.source_port, seen.port)
     return Packet(traversal, seen.protocol, *ends, seen.size, is_reply=seen.role == "reply")
 

@@ -18,7 +18,7 @@ from backends.on_node.server import write_part
 from backends.on_node.sniffing import attach
 
 #: Number of consecutive marks that one capture matches. The first is a multiple of it.
-MARKS = 4
+MARKS = 32
 _ALL, _IP, _IP6, _ARP = 3, 0x0800, 0x86DD, 0x0806
 _PROTOCOLS = {6: "tcp", 17: "udp", 1: "icmp", 58: "icmp"}
 _TIMESTAMP = 35  # SO_TIMESTAMPNS

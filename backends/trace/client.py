@@ -56,7 +56,7 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
         past = pair.view.past_task_addresses(pair.target.service.id) - pair.addresses - _live_addresses(pair)
     old = sorted({address for address, port in calls if address in past and port in (pair.port, *pair.evidence.ports)})
     old = old or sorted(unresolved & past)
-    name = names_of(pair.target)[0]
+    name = next(iter(names_of(pair.target)), pair.target.name)
     if old:
         process = next((program for (address, _), program in calls.items() if address in old and program), "A process")
         yield pair.fault(

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snapshot, Task
+from backends.model import RUNNING, Attachment, Container, Key, Kind, Network, Service, Snapshot, Task
 from backends.state.relations import relations
 
 #: Networks that assign no addresses. On ``host``, containers use their node's address.
@@ -24,7 +24,8 @@ class TraceEndpoint:
     id: str = ""
     """ID of the container; empty for the node itself."""
     addresses: Mapping[str, str] = field(default_factory=dict)
-    """Addresses by network ID."""
+    """Addresses by network ID: IPv4, or else IPv6."""
+    ipv6: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,8 +91,9 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
     # It may share another container's namespace, as sidecars do.
     owner = snapshot.containers.get(container.network_mode.removeprefix("container:"), container)
     attached = _networks_of(snapshot, owner)
-    addresses = {network.id: address for network, address in attached if address}
-    endpoint = TraceEndpoint(container.name, container.node_id, container.id, addresses)
+    ipv6 = {network.id: one.ipv6.partition("/")[0] for network, one in attached if one.ipv6}
+    addresses = {network.id: one.ipv4.partition("/")[0] for network, one in attached if one.ipv4}
+    endpoint = TraceEndpoint(container.name, container.node_id, container.id, ipv6 | addresses, ipv6)
     if owner.network_mode == _HOST:
         endpoint = _of_node(snapshot, container.name, container.node_id)
     endpoints = (endpoint,) if container.state in RUNNING else ()
@@ -152,7 +154,8 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
         return _of_node(snapshot, name, task.node_id)
     # The swarm does not know addresses assigned by a node-local driver such as macvlan.
     addresses = {one.network_id: "".join(one.addresses[:1]).partition("/")[0] for one in task.networks}
-    return TraceEndpoint(name, task.node_id, task.container_id, addresses)
+    ipv6 = {one.network_id: text.partition("/")[0] for one in task.networks for text in one.addresses if ":" in text}
+    return TraceEndpoint(name, task.node_id, task.container_id, addresses, ipv6)
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
@@ -162,8 +165,8 @@ def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
     return TraceEndpoint(name, node_id, "", addresses)
 
 
-def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network, str]]:
-    """Returns (network, IPv4 address) for each of a container's networks.
+def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network, Attachment]]:
+    """Returns a container's networks, each with its endpoint there.
 
     A network whose ID is unknown is looked up by name, among the swarm's networks and those of the container's node.
     """
@@ -173,5 +176,5 @@ def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network
         visible = (n for n in named if n.node_id in ("", container.node_id))
         network = snapshot.networks.get(attachment.network_id) or next(visible, None)
         if network is not None and _has_addresses(network):
-            attached.append((network, attachment.ipv4.partition("/")[0]))
+            attached.append((network, attachment))
     return attached

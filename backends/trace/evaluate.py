@@ -47,32 +47,48 @@ def report(evidence: Evidence) -> TraceReport:
     Blocked connections are listed first, working ones last.
     """
     checks = outside.checks_for(evidence) or _CONTAINER_CHECKS
-    paths = [_evaluate_path(pair, checks) for pair in pairs_of(evidence)]
-    paths = paths or [_not_running(evidence)]
+    pairs = pairs_of(evidence)
+    if evidence.protocol == "udp" and any(one.fate is not None for one in pairs):
+        # Only a few packets are followed, and silence says nothing about the other paths.
+        pairs = [one for one in pairs if one.fate or not one.connection or one.connection.result != "timed out"]
+    paths = [_evaluate_path(pair, checks) for pair in pairs] or [_not_running(evidence)]
     causes = Counter(one.fault.cause for one in paths if one.fault is not None)
+    causes[FaultCause.NO_ANSWER] = causes[FaultCause.PACKET_DROPPED] = 0  # any named cause comes first
     order = {TraceVerdict.BLOCKED: 0, TraceVerdict.UNKNOWN: 1, TraceVerdict.REACHED: 2}
     paths.sort(key=lambda one: (order[one.verdict], -causes[one.fault.cause] if one.fault is not None else 0))
     port = f":{listing([str(port) for port in evidence.ports])}" if evidence.ports else ""
     name = f"{evidence.target.name}{port}{'/udp' if evidence.protocol == 'udp' else ''}"
     draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.access.values()))
-    return replace(draft, message=_summary(draft), impact=_impact(draft, evidence))
+    remarks = {one.message: one for traced in paths for one in traced.remarks if one != draft.fault}
+    return replace(draft, message=_summary(draft), impact=_impact(draft, evidence), remarks=tuple(remarks.values()))
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
     """Checks each hop on the network path from one source to one destination.
 
-    Once a problem is found, later hops that fail are reported as unknown, since that problem may be their cause.
+    The first fault is the cause, and later hops that fail are unknown. But a fault of the nodes is only a remark if
+    the connection works, or if a followed packet proves another cause.
     """
-    hops: list[TraceHop] = []
-    root_fault = path.unreachable_node_fault(pair)
-    for check in checks:
-        hop, fault = check(pair)
-        if root_fault is not None and hop.result is HopResult.FAIL and fault != root_fault:
+    outcomes = [check(pair) for check in checks]
+    fate = pair.fate
+    is_explained = fate is not None and (fate.certain or fate.delivered)
+    aside = {path.NODE, path.GOSSIP} if pair.works or is_explained else set()
+    if fate is not None and fate.certain:
+        aside |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause is FaultCause.GOSSIP_BLOCKED}
+    root_fault = None if aside else path.unreachable_node_fault(pair)
+    hops, remarks = [], list(fate.further if fate is not None else ())
+    for hop, fault in outcomes:
+        if fault is not None and hop.name in aside:
+            remarks.append(fault)
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, fault.message, ("this does not stop the connection",))
+        elif fault is not None and any(one.result is HopResult.FAIL for one in hops) and fault == root_fault:
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, f"{hop.evidence}; caused by an earlier hop")
+        elif fault is not None and root_fault not in (None, fault):
             hop = TraceHop(hop.name, HopResult.UNKNOWN, "affected by an earlier failed hop", (hop.evidence,))
         elif fault is not None:
             root_fault = fault
         hops.append(hop)
-    return TracedPath(pair.a.name, pair.to, tuple(hops), root_fault)
+    return TracedPath(pair.a.name, pair.to, tuple(hops), root_fault, tuple(remarks))
 
 
 def _not_running(evidence: Evidence) -> TracedPath:
@@ -106,7 +122,7 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
     fault = draft.fault
     if fault is None:
         return ""
-    affected = sorted({one.source for one in draft.paths if one.fault is not None and one.fault.cause is fault.cause})
+    affected = sorted({one.source for one in draft.paths if one.verdict is TraceVerdict.BLOCKED})
     working = sorted(
         {one.source for one in draft.paths if one.verdict is TraceVerdict.REACHED} - {draft.first.source, *affected}
     )
@@ -127,7 +143,7 @@ def _between(evidence: Evidence, first: TracedPath) -> list[str]:
     """Returns service pairs, such as ``web to db``, that a broken link between two nodes probably also affects."""
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next((one.node_id for one in evidence.source.endpoints if one.name == first.source), "")
-    target_node = next((one.node_id for one in evidence.target.endpoints if first.target.startswith(one.name)), "")
+    target_node = next((one.node_id for one in evidence.target.endpoints if one.name in (first.target, first.target.rpartition(":")[0])), "")
     running = [
         {task.service_id for task in index.tasks_on(node) if task.state == "running" and task.service_id}
         for node in (source_node, target_node)

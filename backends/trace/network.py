@@ -27,10 +27,16 @@ def check(pair: Pair) -> HopOutcome:
         return failed(NETWORK, fault)
     if pair.networks:
         shared = pair.networks[0]
-        if cut := _interface_fault(pair, shared) or _route_fault(pair, shared):
+        if not pair.works and (cut := _interface_fault(pair, shared) or _route_fault(pair, shared)):
             return failed(NETWORK, cut)
         return passed(NETWORK, f"both are on {shared.name}{f', {shared.subnets[0]}' if shared.subnets else ''}")
+    if pair.works or (pair.fate is not None and pair.fate.delivered):
+        return passed(NETWORK, f"they share no network, but {pair.address} is routed")
     if not pair.a.id:
+        return _from_node(pair)
+    if pair.target.address and any(one.driver in _ROUTED for one in pair.target.networks):
+        if pair.cross_node or _routed_interface(pair):
+            return passed(NETWORK, f"{pair.target.name} has an address on the physical network")
         return _from_node(pair)
     source_networks = [
         n for id in pair.a.addresses if (n := pair.snapshot.networks.get(id)) is not None and not n.ingress
@@ -58,8 +64,8 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
         own = next((one for one in container.interfaces if one.has_address(address)), None)
         if own is not None and own.up and own.carrier:
             continue
-        if own is not None and own.up:
-            return pair.overlay_interface_fault(address)  # its peer is down
+        if own is not None and own.up:  # its peer is down
+            return pair.lost(pair.fate) if pair.fate is not None else pair.overlay_interface_fault(address)
         if own is not None:
             message = f"Interface {own.name} is down, so {endpoint.name} is disconnected from {network.name}."
             fix = in_namespace(endpoint, command_line("ip link set", own.name, "up"))
@@ -78,6 +84,8 @@ def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
     own = [one.name for one in container.interfaces if one.has_address(pair.a.addresses.get(network.id, ""))]
     if not route.problem and (not own or route.interface in own):
         return None
+    if pair.fate is not None and pair.fate.certain:
+        return pair.lost(pair.fate)
     leads = f"have no route: {route.problem}"
     if own and route.interface:
         leads = f"leave via {route.interface} instead of {own[0]}"
@@ -116,14 +124,28 @@ def without_subnet(pair: Pair) -> NetworkFault | None:
     return pair.known_fault(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES)
 
 
+def _routed_interface(pair: Pair) -> bool:
+    """Returns whether the source container is on a macvlan or ipvlan network itself."""
+    inside = pair.view.containers.get(pair.a.id)
+    return inside is not None and any(one.kind in _ROUTED for one in inside.interfaces)
+
+
+def macvlan_host(pair: Pair, network: Network) -> HopOutcome:
+    message = f"Node {pair.node(pair.a)} and its own containers on {network.name} cannot reach each other."
+    why = "the kernel passes no traffic between an interface and its macvlan or ipvlan networks"
+    return pair.fail(NETWORK, FaultCause.MACVLAN_HOST, message, "", "", why, "it works with any other machine")
+
+
 def _from_node(pair: Pair) -> HopOutcome:
     """Returns the failure to report when a node cannot reach a container because they share no network."""
-    if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
-        message = f"Node {pair.a.name} cannot reach its own containers on network {pair.target.networks[0].name}."
-        why = "the kernel passes no traffic between an interface and its macvlan or ipvlan networks"
-        return pair.fail(NETWORK, FaultCause.MACVLAN_HOST, message, "", "", why, "it works from any other machine")
+    routed = any(one.driver in _ROUTED for one in pair.target.networks)
+    if routed and pair.cross_node:
+        return passed(NETWORK, f"{pair.target.name} has an address on the physical network")
+    if routed:
+        return macvlan_host(pair, next(one for one in pair.target.networks if one.driver in _ROUTED))
+    kind = "overlay addresses" if any(one.driver == "overlay" for one in pair.target.networks) else "another node's bridge networks"
     message = (
-        "A host cannot reach overlay addresses directly: "
+        f"A host cannot reach {kind} directly: "
         f"{pair.a.name} can reach {pair.target.name} only through a published port."
     )
     fix = command_line("docker service update --publish-add", pair.port or 80, pair.target.name)

@@ -9,29 +9,29 @@ from ipaddress import ip_address
 from backends.access.names import is_address
 from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.faults.node import delete_rule, rules
 from backends.model import Kind
 from backends.quoting import command_line
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
 from backends.state.wording import listing
 from backends.trace import client, target
-from backends.trace.evidence import MESH, SMALL, Evidence
+from backends.trace.evidence import Evidence, mesh_of
 from backends.trace.names import NAME
-from backends.trace.network import NETWORK
+from backends.trace.network import NETWORK, macvlan_host
 from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
-from backends.trace.path import NODE, unreachable_node_fault
-from backends.trace.report import PORT
+from backends.trace.path import NODE, check_size, unreachable_node_fault
+from backends.trace.report import PORT, HopResult
 
 PUBLISHED, FILTER, BALANCER = "published", "filter", "balancer"
+_FIREWALL_CAUSES = (FaultCause.FIREWALL, FaultCause.DOCKER_RULES_LOST)
 
 
 def checks_for(evidence: Evidence) -> tuple[Callable[[Pair], HopOutcome], ...]:
     """Returns the checks (DNS, route, firewall, ...) for a connection to a node or an external host."""
     if evidence.target.host:
-        return (_name, _route, _firewall, _port, client.check)
+        return (_name, _route, _firewall, target.check_port, check_size, client.check)
     if evidence.target.is_node:
-        return (_node, _route, _published, _firewall, _balancer, _port, _listener)
+        return (_node, _route, _published, _firewall, _balancer, _port, check_size, _listener)
     return ()
 
 
@@ -39,20 +39,12 @@ def _target_node(pair: Pair) -> str:
     return pair.node(pair.b) if pair.b is not None else pair.target.name
 
 
-def _address(pair: Pair) -> str:
-    if not pair.target.host:
-        return pair.address
-    answer = pair.evidence.lookups.get((pair.a.name, pair.target.host))
-    return answer.addresses[0] if answer is not None and answer.addresses else pair.target.host
-
-
 def _connect_result(pair: Pair) -> str:
     """Returns the result of the test connection to ``pair.port``, such as ``open`` or ``refused``.
 
     Returns an empty string if the port was not tested.
     """
-    attempt = pair.evidence.connected.get((pair.a.name, _address(pair), pair.port))
-    return attempt.result if attempt is not None else ""
+    return pair.connection.result if pair.connection is not None else ""
 
 
 def _name(pair: Pair) -> HopOutcome:
@@ -64,7 +56,7 @@ def _name(pair: Pair) -> HopOutcome:
     if answer.addresses:
         return passed(NAME, f"{host} → {listing(answer.addresses)}, from {answer.by}", ms=answer.ms)
     inside = pair.view.containers.get(pair.a.id)
-    if inside is not None and not inside.outside:
+    if inside is not None and not inside.outside and "." in host:
         return unknown(NAME, f"{host}: {answer.result}, since it has no default route")
     node = pair.node(pair.a)
     if answer.result == "no such name":
@@ -77,29 +69,39 @@ def _name(pair: Pair) -> HopOutcome:
 
 def _route(pair: Pair) -> HopOutcome:
     """Checks that the source container can route packets to an address outside its Docker networks."""
-    address = _address(pair)
+    address = pair.address
     route, inside = pair.evidence.routes.get((pair.a.name, address)), pair.view.containers.get(pair.a.id)
     if not pair.a.id:
         return passed(NETWORK, f"{pair.a.name} connects directly")
     if inside is None or (route is None and not is_address(address)):
         return unknown(NETWORK, "not tested: the source could not be inspected, or the target has no IP address")
     networks = [one for id in pair.a.addresses if (one := pair.snapshot.networks.get(id)) is not None]
-    for network in networks if is_address(address) else ():
+    is_local = pair.works or (pair.fate is not None and pair.fate.fault is None)
+    for network in networks if is_address(address) and not is_local else ():
+        if network.driver in ("macvlan", "ipvlan"):
+            if pair.view.nodes.get(pair.a.node_id) and any(one.has_address(address) for one in pair.view.nodes[pair.a.node_id].interfaces):
+                return macvlan_host(pair, network)
+            continue  # its subnet is the physical network's
+        if network.driver == "bridge" and pair.b is not None and not pair.cross_node:
+            continue  # the node is the network's gateway
         for text in network.subnets:
             if (subnet := read(text)) is not None and ip_address(address) in subnet:
                 message = (
-                    f"{address} is in the subnet of {network.name}, {text}: packets to it never leave that network."
+                    f"{address} is in the subnet of {network.name}, {text}, where no container has it: "
+                    "packets to it never leave that network."
                 )
                 fix = command_line(
                     "docker network create -d", network.driver, "--subnet", "ANOTHER", f"{network.name}-2"
                 )
                 return pair.fail(NETWORK, FaultCause.SUBNET_OVERLAP, message, fix)
-    if not inside.outside:
+    if (route.problem if route is not None else not inside.outside) and all(one.internal or one.ingress for one in networks):
         names = [one.name for one in networks]
         message = f"{pair.a.name} is only on internal networks, which have no outside access."
         source = pair.evidence.source.service
         fix = command_line("docker service update --network-add NETWORK", source.name) if source is not None else ""
         return pair.fail(NETWORK, FaultCause.INTERNAL_NETWORK, message, fix, "", f"it is on {listing(names)}")
+    if route is not None and route.problem:
+        return unknown(NETWORK, f"no route to {address}: {route.problem}")
     way = f"via {route.interface}, {route.gateway or 'directly'}" if route is not None else "it has a default route"
     return passed(NETWORK, way)
 
@@ -108,6 +110,8 @@ def _node(pair: Pair) -> HopOutcome:
     name = _target_node(pair)
     if down := unreachable_node_fault(pair) or pair.known_fault(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG):
         return failed(NODE, down)
+    if pair.b is not None and pair.b.node_id not in pair.view.nodes and not pair.works:
+        return unknown(NODE, f"{name} could not be inspected")
     return passed(NODE, f"{name} is up, {pair.address}")
 
 
@@ -130,6 +134,9 @@ def _published(pair: Pair) -> HopOutcome:
         if wrong and fault.where.node == _target_node(pair) and re.search(rf"port {pair.port}\b", fault.message):
             return failed(PUBLISHED, fault)
     bound_to, node = _own_listeners(pair), _target_node(pair)
+    if _connect_result(pair) == "refused" and bound_to and ":" in pair.address and not any(":" in one for one in bound_to):
+        message = f"Port {pair.port} on {node} is open for IPv4 only, but the client uses IPv6."
+        return pair.fail(PUBLISHED, FaultCause.ADDRESS_FAMILY, message, node=node)
     if _connect_result(pair) not in ("", "open") and bound_to and not bound_to & {"0.0.0.0", "::", pair.address}:
         message = f"Port {pair.port} on {node} is bound only to {listing(sorted(bound_to))}, not to {pair.address}."
         hint = "a port published as 127.0.0.1:PORT:PORT is local to the node; PORT:PORT is reachable from outside"
@@ -141,14 +148,22 @@ def _published(pair: Pair) -> HopOutcome:
         return passed(PUBLISHED, f"{publication.name} publishes {publication.port} → {publication.target} {how}")
     if _connect_result(pair) == "open" or bound_to:
         return passed(PUBLISHED, f"a process on {node} itself listens on port {pair.port}")
+    if pair.b is None or pair.b.node_id not in pair.view.nodes and _connect_result(pair) != "refused":
+        return unknown(PUBLISHED, f"no service publishes it, and the sockets of {node} could not be read")
     if pair.target.key is not None and pair.target.key.kind is not Kind.NODE:
         message = f"Nothing listens on port {pair.port} on {node}; {pair.target.name} uses the host network."
         return pair.fail(PUBLISHED, FaultCause.NOT_LISTENING, message, node=node)
-    message = f"Port {pair.port} is not published on {node}"
+    message = f"{pair.evidence.protocol.upper()} port {pair.port} is not published on {node}"
+    protocol, fix = pair.evidence.protocol, command_line("docker service update --publish-add", pair.port, "SERVICE")
     if similar := next((one for one in relations(pair.snapshot).ports if pair.port in (one.target, one.port)), None):
         message += f"; {similar.name} publishes container port {similar.target} as port {similar.port}"
         message += f" on {listing([pair.view.name(id) for id in similar.node_ids])}" if similar.node_ids else ""
-    fix = command_line("docker service update --publish-add", pair.port, "SERVICE")
+        message += f", for {similar.protocol.upper()} only" if similar.protocol != protocol else ""
+        if similar.service_id and (similar.mode == "ingress" or similar.protocol != protocol):
+            port = f"published={pair.port},target={similar.target},protocol={protocol},mode={similar.mode}"
+            fix = command_line("docker service update --publish-add", port, similar.name)
+        else:
+            fix = ""
     return pair.fail(PUBLISHED, FaultCause.PORT_NOT_PUBLISHED, f"{message}.", fix, node=node)
 
 
@@ -160,46 +175,20 @@ def _own_listeners(pair: Pair) -> set[str]:
 
 
 def _firewall(pair: Pair) -> HopOutcome:
-    """Checks whether a firewall on the source or destination node blocks the connection being tested.
-
-    Passes immediately if a test connection to the destination port succeeded.
-    """
-    if _connect_result(pair) == "open":
+    """Checks the firewalls of the nodes, by what they did to the connection or to its followed packet."""
+    fate = pair.fate
+    if pair.works:
         return passed(FILTER, "traffic allowed")
-    causes = [FaultCause.DOCKER_RULES_LOST, FaultCause.INTERFACE_TAKEN_OVER]
-    if pair.a.id or not pair.target.host:
-        causes.append(FaultCause.FORWARDING_OFF)
-    if known := pair.known_fault(*causes):
-        return failed(FILTER, known)
-    for endpoint in (pair.b, pair.a):
-        if endpoint is not None and (fault := dropped(pair, endpoint.node_id)):
-            return failed(FILTER, fault)
-    missing = [one.node_id for one in (pair.a, pair.b) if one is not None and one.node_id not in pair.view.nodes]
-    if missing:
-        return unknown(FILTER, f"could not be read on {pair.view.name(missing[0])}")
-    return passed(FILTER, "no rule drops this port")
-
-
-def dropped(pair: Pair, node_id: str) -> NetworkFault | None:
-    """Reports a firewall rule on the node that dropped or rejected packets during a connectivity test.
-
-    Only packets to the tested port count. Returns ``None`` if there is no such rule.
-    """
-    node, after = pair.view.nodes.get(node_id), pair.evidence.rules.get(node_id)
-    before = {
-        (table, chain, rest): count for table, count, chain, rest in rules(node.rules if node is not None else ())
-    }
-    for table, count, chain, rest in rules(after.rules if after is not None else ()):
-        packets = count - before.get((table, chain, rest), 0)
-        drops = "-j DROP" in rest or "-j REJECT" in rest
-        subjects = (f"--dport {pair.port} ", f"--ctorigdstport {pair.port} ", f"-d {_address(pair)}/32 ")
-        matches = any(subject in rest for subject in subjects)
-        if drops and packets and (matches or (chain == "DOCKER-USER" and "dport" not in rest)):
-            name = pair.view.name(node_id)
-            message = f"A firewall rule on {name} {'drops' if 'DROP' in rest else 'rejects'} port {pair.port}."
-            detail = f"{packets} packets matched it during the test"
-            return pair.fault(FaultCause.FIREWALL, message, delete_rule(table, chain, rest), name, detail, node=name)
-    return None
+    if fate is None:
+        return unknown(FILTER, "no packet was followed")
+    fault = pair.lost(fate)
+    if fault is not None and fate.certain and fault.cause in _FIREWALL_CAUSES:
+        return failed(FILTER, fault, f"{pair.to}: {_connect_result(pair) or 'no reply to ping'}", *fate.seen)
+    if fate.unread:
+        return unknown(FILTER, fate.unread)
+    if fate.delivered or (pair.b is None and (fate.left or fault is None)):
+        return passed(FILTER, f"the packet passed the firewall of {fate.ended.node}")
+    return unknown(FILTER, "the packet did not get past every firewall on its path")
 
 
 def _balancer(pair: Pair) -> HopOutcome:
@@ -216,86 +205,79 @@ def _balancer(pair: Pair) -> HopOutcome:
         FaultCause.STALE_ENDPOINT,
         FaultCause.PORT_CLASH,
     )
-    if known := pair.known_fault(*causes):
+    fate = pair.fate
+    # Its state matters only if the packet got no further, and met no other obstacle.
+    stopped = fate is None or (not fate.certain and (fate.ended.is_balancer or (fate.delivered and not fate.ended.at)))
+    if stopped and pair.connection is not None and (known := pair.known_fault(*causes)):
         return failed(BALANCER, known)
     if pair.b is None or not any(node == pair.b.node_id for node, _ in pair.view.balancers):
         return unknown(BALANCER, f"could not be read on {_target_node(pair)}")
+    if fate is not None and fate.ended.at and not fate.ended.is_balancer and fate.ended.at != pair.a.id:
+        return passed(BALANCER, f"forwards to {fate.ended.label}")
+    balancer = pair.view.balancers.get((pair.b.node_id, pair.evidence.ingress))
+    if balancer is None or not balancer.targets.get(f"{pair.port}/{pair.evidence.protocol}"):
+        return unknown(BALANCER, f"no backends for port {pair.port} were found on {_target_node(pair)}")
     return passed(BALANCER, f"has the tasks of {publications[0].name} as backends")
 
 
 def _port(pair: Pair) -> HopOutcome:
-    result = _connect_result(pair)
-    where = f"{_address(pair)}:{pair.port}"
-    if not pair.port:
-        ping = pair.evidence.ping(pair.a, _address(pair))
-        if ping is not None and ping.result == "ok":
-            return passed(PORT, f"{_address(pair)} responds to ping; no port given", ms=ping.ms)
-        return unknown(PORT, "no port given, and it does not respond to ping")
-    if result == "open":
-        return passed(PORT, f"{where} responds")
-    if not result:
-        return unknown(PORT, "could not be tested")
-    if pair.target.backends:
-        return unknown(PORT, f"{where}: {result}; see 'listener' below")
-    if pair.evidence.protocol == "udp" and result == "timed out":
-        return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet")
-    if result == "refused":
-        message = f"{where} refuses connections: nothing listens there, or a firewall rejects them."
-        return pair.fail(PORT, FaultCause.NOT_LISTENING, message)
-    if pair.b is not None and (fault := dropped(pair, pair.b.node_id)):
-        return failed(PORT, fault)
-    return pair.fail(
-        PORT, FaultCause.NO_ANSWER, f"{where} does not respond: {result}.", "", "", "no local rule drops it"
-    )
+    """Checks the connection to the node, and the mesh's connection to each task: a client gets any of them."""
+    hop, fault = target.check_port(pair)
+    for backend in pair.evidence.mesh_backends() if pair.b is not None and hop.result is not HopResult.FAIL else ():
+        fate = pair.evidence.fates.get((mesh_of(pair.b).name, backend.addresses[pair.evidence.ingress], pair.port))
+        if fate is not None and not fate.left and (lost := pair.lost(fate)) is not None:
+            return failed(PORT, lost, f"the routing mesh on {_target_node(pair)} cannot reach {backend.name}", *fate.seen)
+    if fault is None and (stale := _stale_flow(pair)) is not None:
+        return failed(PORT, stale)
+    return hop, fault
+
+
+def _stale_flow(pair: Pair) -> NetworkFault | None:
+    """Finds a conntrack entry that keeps sending the client's UDP flow to a container that is gone."""
+    node = pair.view.nodes.get(pair.b.node_id) if pair.b is not None else None
+    if pair.b is None or node is None:
+        return None
+    clients = {pair.view.address(pair.a.node_id), *pair.a.addresses.values()}
+    live = {address for _, address, _ in node.held}
+    for source, destination, server in pair.evidence.tracked.get(pair.b.node_id, ()):
+        # Without NAT, docker-proxy serves the flow. The routing mesh has no such process.
+        is_stale = server not in live if server != destination else bool(pair.evidence.mesh_backends())
+        if source in clients and destination == pair.address and is_stale:
+            name = _target_node(pair)
+            message = f"A conntrack entry on {name} keeps sending an old UDP flow from {source} to {server}, where no task is."
+            fix, hint = command_line("conntrack -D -p udp --dport", pair.port), "new flows work; a client that keeps its source port does not"
+            return pair.fault(FaultCause.STALE_PORT_RULE, message, fix, name, hint, node=name)
+    return None
 
 
 def _listener(pair: Pair) -> HopOutcome:
-    """Checks that the tasks behind a published port are running, listening and reachable over the routing mesh."""
-    backends = pair.target.backends
-    publication = next(iter(_publications(pair)), None)
-    if publication is None or _connect_result(pair) == "open":
-        return passed(target.LISTENER, "responds")
-    service = pair.snapshot.services.get(publication.service_id)
-    inner = [Pair(pair.evidence, pair.a, one, publication.target, pair.passive_faults) for one in backends]
-    if not inner and service is not None:
-        message = f"{service.name} has no running task behind port {pair.port}."
-        fix = command_line("docker service scale", f"{service.name}=1")
-        return pair.fail(target.LISTENER, FaultCause.NO_RUNNING_TASK, message, fix)
-    for backend_pair in inner:
-        hop, fault = target.check_listener(backend_pair)
-        if fault is not None:
-            return hop, fault
-    if fault := _over_mesh(pair):
-        return failed(target.LISTENER, fault)
-    message = (
-        f"Port {pair.port} on {_target_node(pair)} does not respond, "
-        f"although {publication.name} is listening on the target port."
-    )
-    return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message)
-
-
-def _over_mesh(pair: Pair) -> NetworkFault | None:
-    """Returns the problem, if any, that stops the routing mesh from forwarding a connection.
-
-    The client connects to a published port on one node. This checks the network paths from that node to the nodes that
-    run the service's tasks.
-    """
-    causes = (FaultCause.GOSSIP_BLOCKED, FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
-    nodes = {_target_node(pair), *(pair.view.name(one.node_id) for one in pair.target.backends)}
-    for fault in pair.passive_faults:
-        if fault.cause in causes and {fault.where.source, fault.where.target} <= nodes:
-            return fault
-    for backend in pair.target.backends:
-        pings = (pair.evidence.pinged.get((MESH + _target_node(pair), a, SMALL)) for a in backend.addresses.values())
-        ping = next(filter(None, pings), None)
-        if ping is not None and ping.result == "timed out" and pair.b is not None and backend.node_id != pair.b.node_id:
-            backend_node = pair.view.name(backend.node_id)
-            return pair.blocked(
-                pair.b.node_id,
-                backend.node_id,
-                (f"{pair.view.data_port} udp",),
-                f"{_target_node(pair)} cannot reach {backend.name} on {backend_node}, "
-                f"to which it forwards port {pair.port}.",
-                f"{backend.name} does not respond at its ingress network address, {ping.host}",
-            )
-    return None
+    """Checks that the tasks behind a published port are running and listening."""
+    publication, node = next(iter(_publications(pair)), None), _target_node(pair)
+    service = pair.snapshot.services.get(publication.service_id) if publication is not None else None
+    port, local = (publication.target, publication.mode != "ingress") if publication is not None else (0, True)
+    backends = [one for one in pair.target.backends if port and (not local or pair.node(one) == node)]
+    if not backends and service is not None and not pair.works:
+        return failed(target.LISTENER, target.not_running(pair, service))
+    outcomes = [target.check_listener(Pair(pair.evidence, pair.a, one, port, pair.passive_faults)) for one in backends]
+    if broken := next((one for one in outcomes if one[1] is not None), None):
+        return broken
+    fate = pair.fate
+    if pair.works or not pair.port:
+        return outcomes[0] if outcomes and outcomes[0][0].result is HopResult.PASS else passed(target.LISTENER, "responds")
+    if fate is None or not fate.delivered or (pair.evidence.protocol, _connect_result(pair)) == ("udp", "timed out"):
+        if _connect_result(pair) != "refused" or (fate is not None and fate.fault is not None):
+            return outcomes[0] if outcomes else unknown(target.LISTENER, "no connection reached it")
+    if _connect_result(pair) != "refused":
+        message = f"The process behind port {pair.port} on {node} is not accepting connections: its queue is full."
+        return pair.fail(target.LISTENER, FaultCause.PROCESS_FROZEN, message, node=node)
+    if backends and fate is not None and fate.delivered and not fate.ended.at and ":" not in pair.address:
+        message = f"{node} does not forward port {pair.port} to {backends[0].name}: Docker's NAT rule for it is missing."
+        return pair.fail(target.LISTENER, FaultCause.DOCKER_RULES_LOST, message, "systemctl restart docker", node, node=node)
+    if backends and fate is not None and fate.delivered and not fate.ended.at:
+        message = f"{node} does not forward port {pair.port} for IPv6; the routing mesh supports only IPv4."
+        return pair.fail(target.LISTENER, FaultCause.ADDRESS_FAMILY, message, node=node)
+    refusing = next((one for one in backends if fate is not None and fate.ended.at == one.id), None)
+    if refusing is not None and fate is not None:
+        return failed(target.LISTENER, target.refused_fault(Pair(pair.evidence, pair.a, refusing, port, pair.passive_faults), fate.address))
+    message = f"Port {pair.port} on {node} refuses connections, although a process listens there."
+    return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message, "", "", fate.where if fate is not None else "")

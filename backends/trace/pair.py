@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
-from backends.faults.between import blocked_cause
+from backends.faults.between import blocked_cause, open_ports
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.faults.node import allow_command
 from backends.faults.rules import faults
 from backends.faults.view import NetworkState
+from backends.follow.explain import PacketFate
+from backends.follow.journey import PathNamespace
 from backends.model import Network, Snapshot
 from backends.probe import responses
-from backends.quoting import command_line
 from backends.trace.ends import TraceEnd, TraceEndpoint
-from backends.trace.evidence import MAX_REPLICAS, Evidence, common, names_of, virtual
+from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, common, names_of, virtual
 from backends.trace.report import HopResult, TraceHop
 
 #: Result of checking a hop: the hop, and its fault if it failed.
 HopOutcome = tuple[TraceHop, NetworkFault | None]
+#: Wrong entries in an overlay's tables, which make packets vanish without a trace.
+_ENTRIES = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS)
+#: For a fault of a whole node, the causes that a followed packet finds as a result.
+_SYMPTOMS = {FaultCause.DOCKER_RULES_LOST: (FaultCause.FIREWALL, FaultCause.DOCKER_RULES_LOST)}
 
 
 @dataclass(frozen=True)
@@ -76,11 +80,17 @@ class Pair:
     def address(self) -> str:
         """The IP address to test: the target's own (not a virtual IP) on a network shared with the source.
 
-        For a node, this is the node's address.
+        For a node, this is the node's address. An address that the user typed is used as it is.
         """
-        if self.target.is_node and self.b is not None:
-            return self.view.address(self.b.node_id)
-        return self.b.addresses[self.networks[0].id] if self.b is not None and self.networks else ""
+        if self.target.host:
+            answer = self.evidence.lookups.get((self.a.name, self.target.host))
+            return answer.addresses[0] if answer is not None and answer.addresses else self.target.host
+        if self.b is None:
+            return ""
+        tested, shared = self.evidence.addresses(self.a, self.b), [self.b.addresses[one.id] for one in self.networks]
+        if self.target.address in tested or self.target.is_node:
+            return tested[0] if tested else ""
+        return shared[0] if shared else ""
 
     @property
     def virtual(self) -> tuple[str, ...]:
@@ -98,6 +108,17 @@ class Pair:
     def connection(self) -> responses.ConnectResult | None:
         """Result of the test connection made directly to the destination container, bypassing any virtual IP."""
         return self.evidence.connected.get((self.a.name, self.address, self.port))
+
+    @property
+    def fate(self) -> PacketFate | None:
+        """What became of the connection's first packet, if it was followed."""
+        return self.evidence.fates.get((self.a.name, self.address, self.port or -SMALL))
+
+    @property
+    def works(self) -> bool:
+        """True if the connection opened or, without a port, a ping got a reply."""
+        call = self.connection if self.port else self.evidence.ping(self.a, self.address)
+        return call is not None and call.result in ("open", "ok")
 
     @property
     def inside(self) -> responses.ContainerNetState | None:
@@ -128,27 +149,39 @@ class Pair:
         """
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
+    def lost(self, fate: PacketFate | None) -> NetworkFault | None:
+        """Returns the fault that stopped a followed packet.
+
+        A fault that was found in the nodes' state is preferred if it is the reason for what the packet met.
+        """
+        if fate is None or fate.fault is None:
+            return None
+        fault = replace(fate.fault, where=self.where(fate.fault.where.node))
+        for known in self.passive_faults:
+            at_fault = known.where.node == fault.where.node and fault.cause in _SYMPTOMS.get(known.cause, ())
+            if known.cause in _ENTRIES and (not fate.certain or fault.cause in _ENTRIES):
+                at_fault = known.address in (self.address, *self.a.addresses.values(), *self._backend_addresses)
+                at_fault = at_fault and (not known.where.node or any(known.where.node in line for line in fate.seen) or known.where.node == self.node(self.a))
+            if at_fault:
+                return known
+        return fault
+
+    @property
+    def _backend_addresses(self) -> set[str]:
+        return {address for one in self.target.backends for address in one.addresses.values()}
+
     def fail(
         self, hop: str, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
     ) -> HopOutcome:
         """Fails the step ``hop`` with a new ``fault``."""
         return failed(hop, self.fault(cause, message, fix, on, *evidence, node=node))
 
-    def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
-        """Returns a shell command that lets ``source`` through a node's firewall to ``ports``.
-
-        Returns ``""`` if the firewall does not seem to be the problem.
-        """
-        node, after = self.view.nodes.get(node_id), self.evidence.rules.get(node_id)
-        texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
-        return allow_command(texts, source, *ports, arrived=arrived)
-
     def blocked(
         self, source: str, target: str, ports: tuple[str, ...], message: str, *evidence: str, arrived: bool = False
     ) -> NetworkFault:
         """Describes swarm ports that are blocked between two nodes, with a firewall command that may open them."""
         view = self.view
-        fix = self.allow_command(target, view.address(source), *ports, arrived=arrived)
+        fix = open_ports(view, source, target, *ports, arrived=arrived)
         return self.fault(blocked_cause(ports[0]), message, fix, view.name(target), *evidence)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
@@ -176,8 +209,7 @@ class Pair:
 
 def in_namespace(endpoint: TraceEndpoint, command: str) -> str:
     """Wraps a command so that it runs in a container's network namespace."""
-    enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', endpoint.id[:12])}) -n"
-    return f"{enter} {command}"
+    return PathNamespace(endpoint.node_id, endpoint.id).command(command)
 
 
 def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutcome:

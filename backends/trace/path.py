@@ -5,20 +5,26 @@ The checks cover virtual IPs, the connection between the nodes, overlay networks
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 
 from backends.faults import between, peers
 from backends.faults.fault import FaultCause, NetworkFault
+from backends.faults.node import missing_module
+from backends.follow.explain import PacketFate
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 from backends.swarm_ports import ESP, GOSSIP_PORT, GOSSIP_TCP, GOSSIP_UDP
-from backends.trace.evidence import LOOPBACK, SMALL
+from backends.trace.evidence import LOOPBACK, SMALL, SizeTest
 from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
+from backends.trace.suspects import lost_size
 
 VIRTUAL, NODE, GOSSIP, VXLAN, SIZE = "virtual IP", "node", "gossip", "VXLAN", "size"
 #: Packet loss ratio that counts as a fault, and the number of pings needed to measure it.
 _MAX_LOSS, _MIN_SAMPLES = 0.04, 50
+#: No real path has a smaller MTU, in bytes.
+_SMALLEST_MTU = 1000
 
 
 def check_virtual_ip(pair: Pair) -> HopOutcome:
@@ -30,8 +36,10 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     address = pair.virtual[0]
     call = pair.evidence.connected.get((pair.a.name, address, pair.port))
     causes = (FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT)
-    if known := pair.known_fault(*causes):
+    # Only the source's node balances its connections.
+    if known := next((one for one in pair.known_faults(*causes) if one.where.node == pair.node(pair.a)), None):
         return failed(VIRTUAL, known)
+    fate = pair.evidence.fates.get((pair.a.name, address, pair.port))
     if call is None:
         return unknown(VIRTUAL, "could not be tested")
     targets = "the service's tasks" if pair.target.is_replica else plural(len(pair.target.endpoints), "running task")
@@ -45,6 +53,8 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     if not direct or set(direct) != {"open"}:
         return unknown(VIRTUAL, f"{address}: {call.result}; its tasks: {listing(sorted(set(direct))) or 'not tested'}")
     node = pair.node(pair.a)
+    if fate is not None and (fault := pair.lost(fate)) is not None and (fate.certain or not fate.ended.is_balancer):
+        return failed(VIRTUAL, fault, f"{address}: {call.result}, while the tasks themselves respond", *fate.seen)
     if lacking := pair.known_fault(FaultCause.KERNEL_MODULE):
         return failed(VIRTUAL, lacking, f"{address}: {call.result}, while the tasks themselves respond")
     cause = FaultCause.VIP_WITHOUT_TASKS if call.result == "refused" else FaultCause.VIP_FORWARDING
@@ -66,7 +76,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
     down = next((one for one in pair.known_faults(FaultCause.NODE_DOWN) if one.where.node == b), None)
     call, ping = calls.get(pair.a.node_id), pair.evidence.pinged.get((a, address, SMALL))
     through = pair.evidence.ping(pair.a, pair.address) if pair.address else None
-    if through is not None and through.result == "ok":
+    if (through is not None and through.result == "ok") or (pair.b is not None and pair.works):
         return down
     wrong = [fault for one in (id, pair.a.node_id) if one in view.nodes and (fault := _misaddressed(pair, one))]
     if wrong:
@@ -84,7 +94,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
     others = listing(can_reach) or "dnet-tui"
     if call == "timed out":
         message = f"All traffic from {a} to {b} is dropped, although {others} can reach {b}."
-        fix = pair.allow_command(id, view.address(pair.a.node_id), GOSSIP_TCP)
+        fix = between.open_ports(view, pair.a.node_id, id, GOSSIP_TCP)
         return pair.fault(FaultCause.FIREWALL, message, fix, b, detail)
     message, fix = f"{a} has no route to {b}, {address}: {call}.", command_line("ip route get", address)
     return pair.fault(FaultCause.NO_ROUTE, message, fix, a, f"{others} can reach it", node=a)
@@ -111,9 +121,7 @@ def check_node(pair: Pair) -> HopOutcome:
     if cut := unreachable_node_fault(pair):
         return failed(NODE, cut)
     names = list(dict.fromkeys((pair.node(pair.a), pair.node(pair.b))))
-    # A detached external interface does not affect traffic within an overlay.
-    local = (FaultCause.INTERFACE_TAKEN_OVER,) if any(one.driver == "bridge" for one in pair.networks) else ()
-    if known := pair.known_fault(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG, *local):
+    if known := pair.known_fault(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG):
         return failed(NODE, known)
     if len(names) == 1:
         return passed(NODE, f"both are on {names[0]}")
@@ -124,8 +132,12 @@ def check_node(pair: Pair) -> HopOutcome:
 
 def check_gossip(pair: Pair) -> HopOutcome:
     """Checks that the two nodes in a connectivity trace can exchange service discovery gossip on port 7946."""
-    if not pair.cross_node or pair.b is None:
+    if pair.b is None:
+        return unknown(GOSSIP, "the target is not running")
+    if not pair.cross_node:
         return passed(GOSSIP, "not needed: same node")
+    if not any(one.driver == "overlay" for one in pair.networks):
+        return passed(GOSSIP, "not needed: no shared overlay network")
     if known := pair.known_fault(FaultCause.GOSSIP_BLOCKED):
         return failed(GOSSIP, known)
     a, b = pair.node(pair.a), pair.node(pair.b)
@@ -137,7 +149,7 @@ def check_gossip(pair: Pair) -> HopOutcome:
         message = f"{a} cannot reach port 7946 on {b}, which nodes use for service discovery."
         ports, detail, arrived = (GOSSIP_TCP, GOSSIP_UDP), f"TCP 7946: {call}", call != "timed out"
         return failed(GOSSIP, pair.blocked(pair.a.node_id, pair.b.node_id, ports, message, detail, arrived=arrived))
-    if not any(node in (pair.a.node_id, pair.b.node_id) for node, _ in pair.view.networks):
+    if not all(any(node == end.node_id for node, _ in pair.view.networks) for end in (pair.a, pair.b)):
         return unknown(GOSSIP, "their engines could not be queried")
     return passed(GOSSIP, f"{a} and {b} list each other as peers")
 
@@ -164,24 +176,17 @@ def check_vxlan(pair: Pair) -> HopOutcome:
         return passed(
             VXLAN, f"{pair.address} responds to small packets{lost}" if pair.cross_node else "same node", ms=ping.ms
         )
-    if fault := stale or pair.overlay_interface_fault(pair.address):
-        return failed(VXLAN, fault, f"{pair.address}: {ping.result}")
-    if pair.networks and pair.networks[0].driver != "overlay" and pair.cross_node:
-        message = f"{pair.b.name} does not respond to {pair.a.name} on {pair.networks[0].name}."
-        hint = "hypervisors and switches drop the MAC addresses of macvlan containers unless configured to allow them"
-        return pair.fail(VXLAN, FaultCause.NO_ANSWER, message, "", "", hint)
-    if not pair.cross_node:
-        if cut := pair.known_fault(FaultCause.INTERFACE_TAKEN_OVER):
-            return failed(VXLAN, cut)
-        if pair.networks and pair.networks[0].options.get("com.docker.network.bridge.enable_icc") == "false":
-            name = pair.networks[0].name
-            message = f"{name} isolates its containers: it was created with enable_icc=false."
-            connect = (command_line("docker network connect", f"{name}-2", end.name) for end in (pair.a, pair.b))
-            fix = "; ".join((command_line("docker network create", f"{name}-2"), *connect))
-            return pair.fail(VXLAN, FaultCause.FIREWALL, message, fix, pair.node(pair.a))
-        message = f"{pair.b.name} does not respond to {pair.a.name}, although both are on {pair.node(pair.a)}."
-        return pair.fail(VXLAN, FaultCause.FIREWALL, message, node=pair.node(pair.a))
-    return failed(VXLAN, _total_loss_fault(pair), f"{pair.address}: {ping.result}")
+    if not pair.cross_node or not any(one.driver == "overlay" for one in pair.networks):
+        return passed(VXLAN, "not needed: no overlay between nodes")
+    call, fate = pair.connection, pair.fate
+    if pair.works or (fate is not None and fate.fault is None and (fate.delivered or (call and call.result == "refused"))):
+        return passed(VXLAN, f"{pair.address} does not respond to ping, but other packets arrive")
+    fault = pair.lost(fate) or stale or pair.overlay_interface_fault(pair.address)
+    if any(one.encrypted for one in pair.networks) and not (fate is not None and fate.certain) and not stale:
+        fault = _encryption_fault(pair) or fault
+    if fault is None:
+        return unknown(VXLAN, f"{pair.address}: {ping.result}")
+    return failed(VXLAN, fault, f"{pair.address}: {ping.result}", *(fate.seen if fate is not None else ()))
 
 
 def _stale(pair: Pair) -> NetworkFault | None:
@@ -195,7 +200,7 @@ def _stale(pair: Pair) -> NetworkFault | None:
             return fault
     source = pair.view.containers.get(pair.a.id)
     actual_mac = source.neighbours.get(pair.address) if source is not None else None
-    if not actual_mac or pair.b is None or pair.networks[0].driver != "overlay":
+    if not actual_mac or pair.b is None or not pair.networks or pair.networks[0].driver != "overlay":
         return None
     expected_mac = peers.mac_address(pair.view, pair.networks[0].id, pair.b.node_id, pair.address)
     if actual_mac == expected_mac:
@@ -210,99 +215,97 @@ def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
     assert pair.b is not None
     share = f"{100 * ping.lost / ping.sent:.0f} % of packets"
     message = f"{share} between {pair.a.name} and {pair.b.name} are lost: connections are slow or break."
-    a, b = (pair.view.address(end.node_id) for end in (pair.a, pair.b))
-    for endpoint, sender in ((pair.b, a), (pair.a, b)):
-        if fix := pair.allow_command(endpoint.node_id, sender, f"{pair.view.data_port} udp"):
-            node = pair.node(endpoint)
-            return pair.fault(
-                FaultCause.PACKET_LOSS, message, fix, node, "a firewall rule drops some packets", node=node
-            )
-    directions = ((pair.node(pair.a), _packet_counts(pair, a, b)), (pair.node(pair.b), _packet_counts(pair, b, a)))
-    details = [
-        f"packets from {node}: {counts['sent']} sent, {counts['passed']} arrived"
-        for node, counts in directions
-        if counts["sent"]
-    ]
-    return pair.fault(FaultCause.PACKET_LOSS, message, "", "", *details)
+    return as_loss(pair, message, pair.evidence.fates.get((pair.a.name, pair.address, -SMALL)))
 
 
-def _total_loss_fault(pair: Pair) -> NetworkFault:
-    """Returns the cause of total packet loss between two nodes, by comparing the packets sent with those received."""
+def as_loss(pair: Pair, message: str, fate: PacketFate | None) -> NetworkFault:
+    """Describes partial packet loss, with what stopped one of the lost packets."""
+    if (fault := pair.lost(fate)) is None:
+        return pair.fault(FaultCause.PACKET_LOSS, message)
+    return replace(fault, cause=FaultCause.PACKET_LOSS, message=message, evidence=(fault.message, *fault.evidence))
+
+
+def _encryption_fault(pair: Pair) -> NetworkFault | None:
+    """Explains a dead encrypted network by the ESP packets that both nodes counted; ``None`` if they do not."""
     assert pair.b is not None
-    view, a, b = pair.view, pair.node(pair.a), pair.node(pair.b)
-    address, own = view.address(pair.b.node_id), view.address(pair.a.node_id)
-    port = view.data_port
-    encrypted = any(network.encrypted for network in pair.networks)
-    forward, reverse = _packet_counts(pair, own, address), _packet_counts(pair, address, own)
-    if pair.a.node_id in pair.evidence.sniffed and not forward["sent"]:
-        if fix := pair.allow_command(pair.a.node_id, own, f"{port} udp"):
-            message = f"The firewall on {a} drops its own outgoing VXLAN packets (UDP {port})."
-            return pair.fault(FaultCause.VXLAN_BLOCKED, message, fix, a, node=a)
-        message = f"Packets from {pair.a.name} to {pair.b.name} do not leave {a}."
-        return pair.fault(FaultCause.NO_ANSWER, message, "", "", f"no packet for {address} left its interfaces", node=a)
-    source, target, blocked = pair.a.node_id, pair.b.node_id, forward
+    view, source, target = pair.view, pair.a.node_id, pair.b.node_id
+    effect = "encrypted networks do not work there"
+    if lacking := missing_module(view, (source, target), "esp4", effect, f"{pair.address} does not respond"):
+        return lacking
+    if not pair.evidence.sniffed.keys() >= {source, target}:
+        return None
+    forward, reverse = _esp_counts(pair, source, target), _esp_counts(pair, target, source)
+    if not forward["sent"] or (pair.fate is not None and pair.fate.ended.node_id == target and not reverse["sent"]):
+        return None
+    blocked = forward
     if forward["passed"] and reverse["sent"]:
-        source, target, blocked, a, b = target, source, reverse, b, a
-    filtered = blocked["arrived"] > blocked["passed"]
+        source, target, blocked = target, source, reverse
+    a, b = view.name(source), view.name(target)
     detail = (
         f"{blocked['sent']} sent from {a}, {blocked['arrived']} seen on {b}, {blocked['passed']} passed its firewall"
     )
     errors = view.nodes[target].secrets if target in view.nodes else {}
-    if encrypted and (keys := errors.get("XfrmInNoStates", 0) or blocked["passed"]):
+    if keys := errors.get("XfrmInNoStates", 0) or blocked["passed"]:
         message = f"Encrypted packets from {a} cannot be decrypted on {b}: the IPsec key is missing."
         count = f"at least {keys} packets arrived without a known key"
         fault = pair.fault(FaultCause.ENCRYPTION, message, "", b, detail, count)
         return between.undecrypted(view, [target], fault, detail)
-    if encrypted:
-        message, hint = f"Encrypted packets from {a} do not reach {b}.", "encrypted overlays need IP protocol 50 (ESP)"
-        return pair.blocked(source, target, (ESP,), message, detail, hint, arrived=filtered)
-    message = f"VXLAN packets from {a} do not reach {b} (UDP {port})."
-    if blocked["arrived"] and not blocked["passed"]:
-        message = f"The firewall on {b} drops VXLAN packets from {a} (UDP {port})."
-    lost = "lost in transit: a firewall or the provider's network drops them" if not blocked["arrived"] else ""
-    return pair.blocked(source, target, (f"{port} udp",), message, detail, lost, arrived=filtered)
+    message, hint = f"Encrypted packets from {a} do not reach {b}.", "encrypted overlays need IP protocol 50 (ESP)"
+    return pair.blocked(source, target, (ESP,), message, detail, hint, arrived=blocked["arrived"] > blocked["passed"])
 
 
-def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
-    """Counts the captured overlay packets from the node address ``sender`` to the node address ``receiver``.
-
-    Returns a count for each stage: ``sent``, ``arrived``, and ``passed`` (let through by the firewall).
-    """
-    counts = {"sent": 0, "arrived": 0, "passed": 0}
-    encrypted = any(network.encrypted for network in pair.networks)
+def _esp_counts(pair: Pair, sender: str, receiver: str) -> Counter[str]:
+    """Counts the ESP packets from one node to another by stage: ``sent``, ``arrived``, and ``passed`` the firewall."""
+    counts, ends = Counter[str](), (pair.view.address(sender), pair.view.address(receiver))
     for sniffed in pair.evidence.sniffed.values():
         for stage, source, target, inner, count in sniffed.packets:
-            if (source, target) == (sender, receiver) and inner != "arp" and (inner == "encrypted") is encrypted:
+            if (source, target) == ends and inner == "encrypted":
                 counts[stage] += count
     return counts
 
 
 def check_size(pair: Pair) -> HopOutcome:
-    """Checks that an MTU-sized ping gets from one end of the tested connection to the other."""
-    if pair.b is not None and pair.a.id == pair.b.id:
-        return passed(SIZE, "not needed: same container")
-    small = pair.evidence.ping(pair.a, pair.address) if pair.address else None
-    full = pair.evidence.ping(pair.a, pair.address, full_size=True) if pair.address else None
-    size = pair.evidence.route_mtu(pair.a, pair.address)
-    if small is None or small.result != "ok" or full is None or pair.b is None:
-        return unknown(SIZE, "not tested: no reply to small packets")
-    if full.result == "ok":
-        return passed(SIZE, f"packets of {size} bytes arrive", ms=full.ms)
-    view, nodes = pair.view, dict.fromkeys((pair.a.node_id, pair.b.node_id))
-    pings = (one for key, one in pair.evidence.pinged.items() if key[:2] == (pair.a.name, pair.address))
-    largest = between.largest_passing(pings)
-    reported = f"{full.by} reports an MTU of {full.mtu}" if full.mtu else ""
-    fix, node = between.mtu_fix(view, nodes, pair.networks[0].name if pair.networks else "NETWORK", size, largest)
-    fault = pair.fault(
-        FaultCause.MTU,
-        (
-            f"MTU problem: {size}-byte packets from {pair.a.name} do not reach {pair.b.name}, "
-            f"but {largest}-byte packets do. Connections open, then hang."
-        ),
-        fix,
-        view.name(node) if node else "",
-        *between.mtu_evidence(view, nodes),
-        reported,
-        "raise the MTU between the nodes, or move the services to a network with a smaller one",
+    """Checks that the connection's largest packets get through each part of its path, in both directions."""
+    evidence = pair.evidence
+    if pair.b is not None and (pair.a.id, pair.a.node_id) == (pair.b.id, pair.b.node_id) and not pair.target.backends:
+        return passed(SIZE, "not needed: same network namespace")
+    tests = evidence.sizes.get((pair.a.name, pair.address), [])
+    for test in tests:
+        if size := lost_size(evidence, test):
+            return _size_outcome(pair, test, size)
+    pings = [evidence.ping(one.sender, one.address, one.size) for one in tests]
+    if not pings or any(one is None or one.result not in ("ok", "too big") for one in pings):
+        return unknown(SIZE, "not tested: no reply to small pings")
+    if reported := next((one for one in pings if one is not None and one.mtu), None):
+        return passed(SIZE, f"packets of {reported.mtu} bytes arrive; {reported.by} reports that limit")
+    return passed(SIZE, f"packets of {tests[0].size} bytes arrive", ms=pings[0].ms if pings[0] else 0.0)
+
+
+def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
+    view, evidence, receiver = pair.view, pair.evidence, test.receiver
+    fate = evidence.fates.get((test.sender.name, test.address, -size))
+    pings = (one for key, one in evidence.pinged.items() if key[:2] == (test.sender.name, test.address))
+    largest, name = between.largest_passing(pings), receiver.name if receiver is not None else test.address
+    message = (
+        f"MTU problem: {size}-byte packets from {test.sender.name} do not reach {name}, "
+        f"but {largest}-byte packets do. Connections open, then hang."
     )
-    return failed(SIZE, fault, f"{size} bytes: {full.result}")
+    found, seen = pair.lost(fate), fate.seen if fate is not None else ()
+    if found is not None and fate is not None and fate.certain:
+        fault = replace(found, cause=FaultCause.MTU, message=message, evidence=(found.message, *found.evidence))
+        return failed(SIZE, fault, f"{size} bytes: timed out", *seen)
+    if receiver is None and largest < _SMALLEST_MTU:
+        return unknown(SIZE, f"{name} does not respond to pings of over {largest} bytes, as some hosts do not")
+    nodes = dict.fromkeys(one.node_id for one in (test.sender, receiver) if one is not None)
+    attached = (pair.snapshot.networks.get(id) for id in pair.a.addresses)
+    network = next((one for one in (*pair.networks, *attached) if one is not None and one.driver == "overlay"), None)
+    fix, node = between.mtu_fix(view, nodes, network.name if network is not None else "NETWORK", size, largest)
+    if not node and (not pair.networks or network is None):
+        # The MSS of new connections is all that can be changed here.
+        syn = ("-p", "tcp", "--tcp-flags", "SYN,RST", "SYN", "-j", "TCPMSS", "--set-mss", largest - 40 - 20 * (":" in pair.address))
+        chains = (command_line("-t mangle -I", chain, flag, pair.address, *syn) for chain, flag in (("POSTROUTING", "-d"), ("PREROUTING", "-s")))
+        fix, node = "; ".join(f"ip{'6' * (':' in pair.address)}tables {one}" for one in chains), pair.a.node_id
+    hint = "raise the MTU between the hosts, or use a network with a smaller one"
+    details = (found.message if found is not None else "", *between.mtu_evidence(view, nodes), hint)
+    fault = pair.fault(FaultCause.MTU, message, fix, view.name(node) if node else "", *details)
+    return failed(SIZE, fault, f"{size} bytes: timed out", *seen)

@@ -55,6 +55,7 @@ class TracedPath:
     target: str
     hops: tuple[TraceHop, ...]
     fault: NetworkFault | None = None
+    remarks: tuple[NetworkFault, ...] = ()
 
     @property
     def verdict(self) -> TraceVerdict:
@@ -97,11 +98,11 @@ class TraceReport:
     def verdict(self) -> TraceVerdict:
         """The worst result among the tested network paths: ``BLOCKED``, else ``UNKNOWN``, else ``REACHED``.
 
-        It is ``BLOCKED`` if there are no paths.
+        It is ``UNKNOWN`` if there are no paths.
         """
-        verdicts = {one.verdict for one in self.paths}
+        verdicts = {one.verdict for one in self.paths} or {TraceVerdict.UNKNOWN}
         return next(
-            (one for one in (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN) if one in verdicts or not verdicts),
+            (one for one in (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN) if one in verdicts),
             TraceVerdict.REACHED,
         )
 

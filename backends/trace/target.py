@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.faults.node import delete_rule, rules
-from backends.model import Task
+from backends.model import Service, Task
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.evaluation import services_health
@@ -15,14 +15,21 @@ from backends.state.wording import count_of, listing
 from backends.trace.ends import STARTING_STATES
 from backends.trace.evidence import LOOPBACK
 from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
-from backends.trace.path import unreachable_node_fault
+from backends.trace.path import as_loss, unreachable_node_fault
 from backends.trace.report import PORT
 
 TASK, LISTENER = "task", "listener"
 #: Seconds for which a task may be starting before its health check counts as the cause.
 _STARTING = 15.0
-#: Verb for each iptables target.
-_RULE_VERBS = {"DROP": "drops", "REJECT": "rejects", "REDIRECT": "redirects", "DNAT": "redirects"}
+#: Parts of task errors that have a cause of their own.
+_TASK_ERRORS = {
+    "bind: address already in use": FaultCause.PORT_CLASH,
+    "port is already allocated": FaultCause.PORT_CLASH,
+    "overlap": FaultCause.SUBNET_OVERLAP,
+    "could not find an available ip": FaultCause.NO_ADDRESSES,
+}
+#: The text of ``EADDRNOTAVAIL``.
+_NO_LOCAL_PORT = "Cannot assign requested address"
 
 
 def check_task(pair: Pair) -> HopOutcome:
@@ -49,7 +56,6 @@ def check_task(pair: Pair) -> HopOutcome:
         desired = [task for task in tasks if task.desired_state == "running"]
         running = count_of(len(pair.target.endpoints), len(desired), "running")
         return passed(TASK, f"{running}; {pair.b.name} on {pair.node(pair.b)}")
-    health = services_health(pair.snapshot, time.time()).get(service.id)
     stuck = [task for task in tasks if task.state in ("new", "pending")]
     if stuck and (known := pair.known_fault(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES)):
         return failed(TASK, known)
@@ -64,16 +70,30 @@ def check_task(pair: Pair) -> HopOutcome:
             return failed(TASK, cut)
         name, node = index.task_name(starting), pair.view.name(starting.node_id)
         age = pair.view.age(starting)
+        if age < _STARTING and any(one.error for one in index.tasks_of(service.id)):
+            return failed(TASK, not_running(pair, service))  # the next attempt of a task that keeps failing
         message = f"{name} has been {starting.state} on {node} for {age:.0f} s and is not running yet."
         fix, hint = "journalctl -u docker --since -5min", "run :doctor to check that node"
         return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, message, fix, node, hint, node=node)
+    return failed(TASK, not_running(pair, service))
+
+
+def not_running(pair: Pair, service: Service) -> NetworkFault:
+    """Explains why a service has no running task, with the error of its newest task that has one."""
+    health = services_health(pair.snapshot, time.time()).get(service.id)
     reason, error = (health.reason, health.error) if health is not None else ("", "")
-    message = f"{service.name} has no running task{f': {reason}' if reason else ''}."
-    fix = command_line("docker service logs", service.name)
-    if not service.replicas:
+    if not service.replicas and service.mode == "replicated":
         fix = command_line("docker service scale", f"{service.name}=1")
-    error = error or next((task.error for task in tasks if task.error), "")
-    return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, message, fix, "", error)
+        return pair.fault(FaultCause.NO_RUNNING_TASK, f"{service.name} is scaled to 0 replicas.", fix)
+    newest = max((one for one in relations(pair.snapshot).tasks_of(service.id) if one.error), key=lambda one: one.since or 0, default=None)
+    error = newest.error if newest is not None else error
+    node = pair.view.name(newest.node_id) if newest is not None and newest.node_id else ""
+    why = f"{error}{f' (on {node})' if node else ''}" if error else reason
+    cause = next((cause for text, cause in _TASK_ERRORS.items() if text in error.lower()), FaultCause.NO_RUNNING_TASK)
+    ran = "non-zero exit" in error or not error
+    fix = command_line("docker service logs" if ran else "docker service ps --no-trunc", service.name)
+    message = f"{service.name} has no running task{f': {why}' if why else ''}."
+    return pair.fault(cause, message, fix, "", reason if error else "", node=node)
 
 
 def _has_health_check(pair: Pair, task: Task) -> bool:
@@ -91,81 +111,60 @@ def _start(pair: Pair) -> tuple[str, str]:
 
 
 def check_port(pair: Pair) -> HopOutcome:
-    call = pair.connection
-    if call is None or not pair.port:
-        return unknown(PORT, "port unknown" if not pair.port else "the test could not be run from the source")
-    where, protocol = f"{pair.address}:{pair.port}", pair.evidence.protocol.upper()
+    """Checks the connection itself. If it fails, its followed packet gives the cause."""
+    call, fate = pair.connection, pair.fate
+    where, protocol = _format_address(pair.address, pair.port), pair.evidence.protocol.upper()
+    fault, seen = pair.lost(fate), fate.seen if fate is not None else ()
+    if not pair.port:
+        ping = pair.evidence.ping(pair.a, pair.address)
+        if ping is not None and ping.result == "ok" and (pair.target.host or pair.target.is_node):
+            return passed(PORT, f"{pair.address} responds to ping; no port given", ms=ping.ms)
+        if fault is not None and fate is not None and fate.certain:
+            return failed(PORT, fault, f"{pair.address} does not respond to ping", *seen)
+        return unknown(PORT, "no port given, and none found")
+    if call is None:
+        return unknown(PORT, "the test could not be run from the source")
+    if call.result == "open" and fault is not None:
+        message = f"Some packets from {pair.a.name} to {where} are lost: connections are slow or break."
+        return failed(PORT, as_loss(pair, message, fate), f"{where} responds after {call.ms:.0f} ms", *seen)
     if call.result == "open":
         return passed(PORT, f"{protocol} {where} responds", ms=call.ms)
-    if call.result == "refused":
-        if (fault := _container_firewall_fault(pair)) is not None:
-            return failed(PORT, fault, f"{where} refuses connections")
-        return unknown(PORT, f"{where} refuses connections; see 'listener' below")
-    if "reset" in call.result:
-        assert pair.b is not None  # else there is no address to call
-        message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
-        fault = pair.fault(
-            FaultCause.NO_ANSWER, message, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b)
-        )
-        return failed(PORT, fault, f"{where}: {call.result}")
-    ping = pair.evidence.ping(pair.a, pair.address)
-    if protocol == "UDP" and call.result == "timed out":
-        if ping is not None and ping.result == "ok" and pair.inside is not None and _listeners(pair.inside, pair):
+    if call.result == _NO_LOCAL_PORT and not (fate is not None and fate.certain):
+        message = f"{pair.a.name} has no free source port, or no source address, for a connection to {where}."
+        fix = in_namespace(pair.a, "sysctl -w net.ipv4.ip_local_port_range='32768 60999'") if fate is None else ""
+        return pair.fail(PORT, FaultCause.KERNEL_SETTING, message, fix, pair.node(pair.a), call.result)
+    is_silent_udp = (protocol, call.result) == ("UDP", "timed out")
+    if fault is not None and not (is_silent_udp and fate is not None and fate.left):
+        return failed(PORT, _isolating_network(pair, fault) or fault, f"{where}: {call.result}", *seen)
+    if is_silent_udp:
+        if fate is not None and fate.delivered and not fate.unread and not fate.ended.is_balancer:
             return passed(PORT, f"UDP {where} accepts packets; it does not respond to empty ones")
-        return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet")
-    if ping is None or ping.result != "ok":
-        return unknown(PORT, f"{where}: {call.result}; caused by an earlier hop")
-    if _frozen(pair):
-        return unknown(PORT, f"{where} timed out; see 'listener' below")
-    return failed(PORT, _timeout_fault(pair), f"{where} timed out, although other kinds of packets arrive")
+        why = (fate.unread or fate.where) if fate is not None else "its packet could not be followed"
+        return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet", why)
+    if pair.b is None and call.result == "refused":
+        message = f"{where} refuses connections: nothing listens there, or a firewall beyond {pair.node(pair.a)} rejects them."
+        return pair.fail(PORT, FaultCause.NOT_LISTENING, message)
+    if call.result == "refused" or _frozen(pair) or (fate is not None and fate.delivered):
+        return unknown(PORT, f"{where}: {call.result}; see 'listener' below", *seen)
+    if "reset" in call.result and pair.b is not None and pair.b.id:
+        message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
+        fault = pair.fault(FaultCause.NO_ANSWER, message, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b))
+        return failed(PORT, fault, f"{where}: {call.result}")
+    why = "its packet was not followed, or got through when it was sent again"
+    return pair.fail(PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", "", "", why)
 
 
-def _timeout_fault(pair: Pair) -> NetworkFault:
-    """Diagnoses a TCP connection that timed out although the target container responds to ping."""
-    assert pair.b is not None
-    errors = pair.inside.errors.get("InCsumErrors", 0) if pair.inside is not None else 0
-    sniffed = pair.evidence.sniffed.get(pair.b.node_id, responses.SniffResult())
-    ends = f"tcp {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
-    tcp = {stage: count for stage, _, _, inner, count in sniffed.packets if inner == ends}
-    node = pair.node(pair.b)
-    if (fault := _container_firewall_fault(pair)) is not None:
-        return fault
-    if pair.cross_node and (errors or (tcp.get("arrived") and not tcp.get("passed"))):
-        interface = next((one.name for one in pair.view.nodes[pair.a.node_id].interfaces if one.driver), "eth0")
-        return pair.fault(
-            FaultCause.CHECKSUM_OFFLOAD,
-            f"TCP packets from {pair.node(pair.a)} are dropped on {node} as corrupt; other packets arrive.",
-            command_line("ethtool -K", interface, "tx-checksum-ip-generic", "off"),
-            pair.node(pair.a),
-            f"{errors} packets with a bad checksum in {pair.b.name}",
-            "the NIC, or a hypervisor's virtual NIC, miscalculates the checksums of VXLAN packets",
-        )
-    message = f"Traffic from {pair.a.name} to port {pair.port} of {pair.b.name} is dropped, but ping works."
-    return pair.fault(FaultCause.FIREWALL, message, "", "", "no matching firewall rule was found on either node")
-
-
-def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
-    """Checks whether a firewall rule inside a container blocked or redirected a connectivity test.
-
-    Returns a description of the problem, or ``None``. Both the source and the destination container are checked.
-    Docker's own rules for published ports are ignored.
-    """
-    for endpoint in (pair.b, pair.a):
-        firewall = pair.evidence.rules.get(endpoint.id) if endpoint is not None and endpoint.id else None
-        if endpoint is None or firewall is None:
-            continue
-        ingress = [a for id, a in endpoint.addresses.items() if (n := pair.snapshot.networks.get(id)) and n.ingress]
-        for table, packets, chain, rest in rules(firewall.rules):
-            own = any(f"-{flag} {address}/32" in rest for flag in "ds" for address in ingress)
-            does = next((does for target, does in _RULE_VERBS.items() if f"-j {target}" in rest), "")
-            concerns = f"--dport {pair.port} " in rest or ("dport" not in rest and does != "redirects")
-            if packets and does and concerns and not own:
-                node, direction = pair.node(endpoint), "incoming" if endpoint is pair.b else "outgoing"
-                message = f"A firewall rule in {endpoint.name} {does} {direction} traffic to port {pair.port}."
-                fix = in_namespace(endpoint, delete_rule(table, chain, rest))
-                detail = f"{packets} packets matched it during the test"
-                return pair.fault(FaultCause.FIREWALL, message, fix, node, detail, node=node)
-    return None
+def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
+    """Returns a better description of a firewall rule that Docker added because of ``enable_icc=false``."""
+    option = "com.docker.network.bridge.enable_icc"
+    if fault.cause is not FaultCause.FIREWALL or fault.fix or pair.b is None:
+        return None
+    if not pair.networks or pair.networks[0].options.get(option) != "false":
+        return None
+    name = pair.networks[0].name
+    connect = (command_line("docker network connect", f"{name}-2", end.name) for end in (pair.a, pair.b))
+    fix = "; ".join((command_line("docker network create", f"{name}-2"), *connect))
+    return replace(fault, message=f"{name} isolates its containers: it was created with enable_icc=false.", fix=fix)
 
 
 def _frozen(pair: Pair) -> bool:
@@ -199,8 +198,8 @@ def check_listener(pair: Pair) -> HopOutcome:
         return failed(LISTENER, _frozen_fault(pair))
     listeners = _listeners(target, pair)
     usable = [one for one in listeners if not one.local.startswith("127.") and one.local != "::1"]
-    if usable and pair.connection is not None and pair.connection.result == "refused":
-        return failed(LISTENER, _refused_fault(pair, usable))
+    if usable and (call := pair.connection) is not None and call.result == "refused":
+        return failed(LISTENER, refused_fault(pair, pair.address))
     if usable:
         listener = usable[0]
         return passed(LISTENER, f"{listener.process or 'a process'} listens on {_format_socket(listener)} in {name}")
@@ -240,23 +239,29 @@ def _frozen_fault(pair: Pair) -> NetworkFault:
     return pair.fault(FaultCause.PROCESS_FROZEN, message, command_line("docker logs --tail 50", id), node, node=node)
 
 
-def _refused_fault(pair: Pair, listeners: list[responses.Socket]) -> NetworkFault:
-    """Returns why a connection is refused although the port has a listener."""
+def refused_fault(pair: Pair, address: str) -> NetworkFault:
+    """Returns why the target refuses a connection to its ``address``, although the port has a listener."""
     assert pair.b is not None
+    listeners = _listeners(pair.inside, pair) if pair.inside is not None else []
+    if not listeners:
+        return pair.fault(FaultCause.NO_ANSWER, f"{pair.b.name} refuses connections to port {pair.port}.")
     name, node, program = pair.b.name, pair.node(pair.b), listeners[0].process or "The process"
     own = pair.evidence.connected.get((pair.b.name, LOOPBACK, pair.port))
-    if all(":" in one.local for one in listeners) and own is not None and own.result == "refused":
+    if ":" not in address and all(":" in one.local for one in listeners) and own is not None and own.result == "refused":
         message = f"{program} in {name} listens on IPv6 only, but the client uses IPv4."
         return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it must listen on 0.0.0.0 too", node=node)
-    if all(one.local not in ("0.0.0.0", "::", pair.address) for one in listeners):
+    if ":" in address and not any(":" in one.local for one in listeners):
+        message = f"{program} in {name} listens on IPv4 only, but the client uses IPv6."
+        return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it must listen on [::] too", node=node)
+    if all(one.local not in ("0.0.0.0", "::", address) for one in listeners):
         message = (
             f"{program} in {name} listens on {listing([_format_socket(one) for one in listeners])} only, "
-            f"not on {pair.address}."
+            f"not on {address}."
         )
         hint = "it must listen on 0.0.0.0 to be reachable on all its networks"
         return pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", node, hint, node=node)
     message = (
-        f"{pair.address}:{pair.port} refuses connections although {program} listens there: it has just started, "
+        f"{address}:{pair.port} refuses connections although {program} listens there: it has just started, "
         "or a rule rejects them."
     )
     return pair.fault(FaultCause.NO_ANSWER, message, "", node, node=node)
@@ -269,12 +274,18 @@ def _republish(pair: Pair, port: int) -> str:
     string if ``pair.port`` is not published.
     """
     service = pair.target.service
-    published_port = next((one for one in service.ports if one.target == pair.port), None) if service else None
+    wanted, ports = (pair.port, pair.evidence.protocol), service.ports if service and pair.target.is_node else ()
+    published_port = next((one for one in ports if (one.target, one.protocol) == wanted), None)
     if service is None or published_port is None or not published_port.published:
         return ""
-    new = f"published={published_port.published},target={port}"
-    return command_line("docker service update --publish-rm", published_port.target, "--publish-add", new, service.name)
+    options = f"published={published_port.published},protocol={published_port.protocol},mode={published_port.mode}"
+    old, new = f"{options},target={published_port.target}", f"{options},target={port}"
+    return command_line("docker service update --publish-rm", old, "--publish-add", new, service.name)
 
 
 def _format_socket(listener: responses.Socket) -> str:
-    return f"[{listener.local}]:{listener.port}" if ":" in listener.local else f"{listener.local}:{listener.port}"
+    return _format_address(listener.local, listener.port)
+
+
+def _format_address(address: str, port: int) -> str:
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

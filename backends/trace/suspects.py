@@ -1,0 +1,152 @@
+"""Decides from a trace's first results which packets to follow, and over which paths to send full-size ones."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from backends.faults.view import balancer_of
+from backends.follow.journey import FollowPlan, PathNamespace
+from backends.state.relations import relations
+from backends.trace.ends import TraceEndpoint
+from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, SizeTest, common, mesh_of
+
+#: Maximum number of packets followed, and of paths whose return direction gets full-size pings.
+_MAX_FOLLOWED, _MAX_RETURN_PATHS = 3, 12
+#: Milliseconds after which a connection must have needed a second SYN.
+_RETRANSMITTED = 950.0
+#: Pings sent to catch a lost one.
+_LOSS_ATTEMPTS = 32
+
+
+@dataclass(frozen=True, slots=True)
+class SuspectPath:
+    """A packet to follow. ``port`` is minus the size for a ping, and ``receiver`` is ``None`` if it is not known."""
+
+    sender: TraceEndpoint
+    address: str
+    port: int
+    receiver: TraceEndpoint | None = None
+
+
+def _connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, TraceEndpoint | None]]:
+    """Yields source, address and target of each tested connection. Virtual IPs come last, and have no target."""
+    sources, direct = evidence.source.endpoints[:MAX_REPLICAS], set()
+    for a in sources:
+        for b in evidence.target.endpoints[:MAX_REPLICAS]:
+            for address in evidence.addresses(a, b):
+                direct.add((a.name, address))
+                yield a, address, b
+    by_name = {one.name: one for one in sources}
+    for name, address in evidence.routes:
+        if (name, address) not in direct:
+            yield by_name[name], address, None
+
+
+def _mesh_connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, TraceEndpoint]]:
+    for node in evidence.target.endpoints[:MAX_REPLICAS]:
+        for backend in evidence.mesh_backends():
+            yield mesh_of(node), backend.addresses[evidence.ingress], backend
+
+
+def failing_paths(evidence: Evidence) -> list[SuspectPath]:
+    """Returns a few of the connections that got no reply, each between a different pair of nodes."""
+    chosen: dict[tuple[str, str], SuspectPath] = {}
+    for a, address, b in (*_connections(evidence), *_mesh_connections(evidence)):
+        if b is None and any(one.sender == a for one in chosen.values()):
+            continue  # a virtual IP fails with its tasks
+        for port in evidence.ports or (-SMALL,):
+            call, ping = evidence.connected.get((a.name, address, port)), evidence.ping(a, address)
+            fails = call is not None and (call.result != "open" or call.ms > _RETRANSMITTED)
+            if fails or (port < 0 and ping is not None and ping.result != "ok"):
+                sender = a.name if a.id == "ingress_sbox" else a.node_id
+                chosen.setdefault((sender, b.node_id if b is not None else ""), SuspectPath(a, address, port, b))
+    return list(chosen.values())[:_MAX_FOLLOWED]
+
+
+def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
+    """Lists the namespaces that the packet may pass, and where it may rightly end up."""
+    view, target, a = evidence.view, evidence.target, path.sender
+    candidates = (*target.endpoints[:MAX_REPLICAS], *target.backends[:MAX_REPLICAS])
+    ends = [a, *([path.receiver] if path.receiver is not None else candidates)]
+    if path.receiver is not None and not path.receiver.id:
+        ends += target.backends[:MAX_REPLICAS]
+    nodes = [id for id in dict.fromkeys(one.node_id for one in ends) if id in view.nodes]
+    ids = {id for one in ends for id in one.addresses}
+    overlays = [one for id, one in view.snapshot.networks.items() if id in ids and one.driver == "overlay"]
+    spaces = [PathNamespace(one.node_id, one.id, view.name(one.node_id), one.name) for one in ends if len(one.id) == 64]
+    for node in nodes:
+        name = view.name(node)
+        spaces.append(PathNamespace(node, "", name))
+        for network in overlays:
+            spaces.append(PathNamespace(node, network.id[:10], name, f"overlay {network.name}"))
+            spaces.append(PathNamespace(node, balancer_of(network), name, f"the load balancer of {network.name}"))
+    servers = {address: one.node_id for one in (*candidates, *ends[1:]) for address in _all_addresses(evidence, one)}
+    if path.receiver is not None:
+        servers[path.address] = path.receiver.node_id
+    spaces = [one for one in dict.fromkeys(spaces) if one.node_id in nodes]
+    client = PathNamespace(a.node_id, a.id, view.name(a.node_id))
+    call = evidence.connected.get((a.name, path.address, path.port))
+    is_intermittent = path.port == -SMALL or (call is not None and call.result == "open")
+    shared = common(a, path.receiver) if path.receiver is not None else a.addresses
+    return FollowPlan(
+        next((one for one in spaces if one == client), client),
+        "icmp" if path.port < 0 else evidence.protocol,
+        path.address,
+        max(path.port, 0),
+        -path.port if path.port < 0 else 60,
+        tuple(spaces),
+        servers,
+        frozenset(one.target for one in relations(view.snapshot).ports if one.port == path.port),
+        {id: view.address(id) for id in view.snapshot.nodes},
+        view.data_port,
+        any(one.encrypted for one in overlays if one.id in shared),
+        _LOSS_ATTEMPTS if is_intermittent else 4,
+    )
+
+
+def _all_addresses(evidence: Evidence, endpoint: TraceEndpoint) -> set[str]:
+    if not endpoint.id:
+        return {evidence.view.address(endpoint.node_id)}
+    inside = evidence.view.containers.get(endpoint.id)
+    own = {text.partition("/")[0] for one in (inside.interfaces if inside else ()) for text in one.addresses}
+    return {*own, *endpoint.addresses.values(), *endpoint.ipv6.values()} - {"127.0.0.1", "::1"}
+
+
+def size_tests(evidence: Evidence) -> dict[tuple[str, str], list[SizeTest]]:
+    """Plans full-size pings for each connection that works, by the name of its source and its address.
+
+    A reply to a ping may be fragmented, unlike a TCP segment. So the return direction needs pings of its own.
+    """
+    tests: dict[tuple[str, str], list[SizeTest]] = {}
+    returning: set[tuple[str, str]] = set()
+    for a, address, b in _connections(evidence):
+        calls = [one for port in evidence.ports if (one := evidence.connected.get((a.name, address, port)))]
+        ping = evidence.ping(a, address)
+        works = any(one.result == "open" for one in calls) or (ping is not None and ping.result == "ok")
+        size = max((one.size for one in calls), default=0) or evidence.route_mtu(a, address)
+        if not works or not SMALL < size <= 9216 or (b is None and not evidence.target.host):
+            continue
+        own = tests[a.name, address] = [SizeTest(a, address, b, size)]
+        if b is None or ((a.node_id, b.node_id) not in returning and len(returning) >= _MAX_RETURN_PATHS):
+            continue
+        returning.add((a.node_id, b.node_id))
+        if b.id:
+            own += [SizeTest(b, a.addresses[id], a, size) for id in common(a, b) if a.id and b.addresses[id] == address]
+            continue
+        client = TraceEndpoint(evidence.view.name(a.node_id), a.node_id)
+        mesh = [SizeTest(one, to, backend, size) for one, to, backend in _mesh_connections(evidence)]
+        own += [one for one in mesh if one.sender.node_id == b.node_id]
+        servers = [mesh_of(b)] if mesh else [one for one in evidence.target.backends if one.node_id == b.node_id] or [b]
+        if ":" not in address and (servers[0].id or a.node_id != b.node_id):
+            own.append(SizeTest(servers[0], evidence.view.address(a.node_id), client, size))
+    return tests
+
+
+def lost_size(evidence: Evidence, test: SizeTest) -> int:
+    """Returns the size at which pings vanish without an ICMP error although small ones arrive; 0 if none do."""
+    small, full = evidence.ping(test.sender, test.address), evidence.ping(test.sender, test.address, test.size)
+    if full is not None and full.mtu:  # path MTU discovery works
+        full = evidence.ping(test.sender, test.address, full.mtu)
+    is_lost = small is not None and small.result == "ok" and full is not None and full.result == "timed out"
+    return full.size if is_lost and full is not None else 0

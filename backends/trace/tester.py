@@ -1,0 +1,373 @@
+"""Runs DNS lookups, pings and connection attempts to test whether one container can reach a destination.
+
+They run in the network namespaces of the source and the destination.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, TypeVar
+
+import msgspec
+
+from backends.access.names import is_address
+from backends.cluster_api import Cluster
+from backends.doctor.measure import ports_between
+from backends.faults.view import NetworkState, read
+from backends.follow.collect import follow
+from backends.follow.explain import explain
+from backends.probe import responses
+from backends.probe.packet_responses import TrackedFlows
+from backends.state.relations import relations
+from backends.swarm_ports import GOSSIP_TCP, PortTester, run_checks
+from backends.trace import suspects
+from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint
+from backends.trace.evidence import LOOPBACK, MAX_REPLICAS, SMALL, Evidence, SizeTest, common, mesh_of, names_of, virtual
+
+_Response = TypeVar("_Response", bound=msgspec.Struct)
+#: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
+_WATCH_SHORT, _WATCH_MEDIUM, _WATCH_LONG = 0.5, 0.8, 4.0
+#: Seconds that sniffing may take.
+_SNIFF_TIMEOUT = 5.0
+#: Seconds to wait for a connection. Many UDP services never reply, and a followed packet shows whether they got it.
+_CONNECT_TIMEOUTS = {"tcp": 2.0, "udp": 0.3}
+#: Packet sizes tried to find the path MTU, in bytes.
+_SIZES = (576, 1000, 1200, 1300, 1350, 1372, 1400, 1422)
+#: Number of pings to detect packet loss, and to measure it.
+_FEW, _MANY = 10, 100
+#: Maximum number of ports tested if none was given.
+_MAX_PORTS = 6
+#: Maximum number of other nodes from which an unreachable target is tested.
+_MAX_OTHER_NODES = 6
+
+
+class Tester:
+    """Tests the connectivity from ``source`` to ``target``: DNS, routes, pings and connection attempts."""
+
+    def __init__(self, cluster: Cluster, source: TraceEnd, target: TraceEnd, port: int, protocol: str) -> None:
+        self._inside, self._cluster, self._port = cluster.inside, cluster, port
+        self._from, self._to = source.endpoints[:MAX_REPLICAS], target.endpoints[:MAX_REPLICAS]
+        self._inaccessible: set[str] = set()
+        self._found = Evidence(NetworkState(cluster.snapshot), source, target, protocol=protocol)
+
+    async def evidence(self) -> Evidence:
+        """Tests whether ``source`` can reach ``target``, and returns the raw results.
+
+        First reads the network state of the nodes and containers involved. Then tries pings and connections. If any
+        fail, runs further tests to find the cause. Never raises ``BackendError``.
+        """
+        found = self._found
+        networks = {one.id: one for end in (found.source, found.target) for one in end.networks}
+        networks |= {one.id: one for one in self._cluster.snapshot.networks.values() if one.ingress}
+        endpoints = [*self._from, *self._to, *found.target.backends[:MAX_REPLICAS]]
+        nodes = list(dict.fromkeys((*(endpoint.node_id for endpoint in endpoints), *self._target_nodes())))
+        nodes += self._neighbours(networks, nodes)
+        containers = [(endpoint.node_id, endpoint.id) for endpoint in endpoints if endpoint.id]
+        early = asyncio.gather(
+            *(self._watch_attempts(endpoint, _WATCH_SHORT) for endpoint in self._from), *map(self._resolve, self._from)
+        )
+        found.view = await read(
+            self._cluster, nodes, networks.values(), dict.fromkeys(containers), names_of(found.target)
+        )
+        self._inaccessible = {id for id, one in found.view.access.items() if one.method is None}
+        self._from, self._to = (tuple(map(self._with_local_addresses, spots)) for spots in (self._from, self._to))
+        found.source = replace(found.source, endpoints=self._from)
+        found.target = replace(found.target, endpoints=self._to)
+        found.ports = self._chosen_ports()
+        await early
+        more = [self._watch_attempts(endpoint, _WATCH_MEDIUM) for endpoint in self._sources_with_failures()]
+        source_nodes = {endpoint.node_id for endpoint in self._from}
+        gossip = self._try_gossip(source_nodes, self._target_nodes())
+        await asyncio.gather(gossip, self._try_mesh(), *map(self._try_from, self._from), *more)
+        await asyncio.gather(self._investigate(), self._try_sizes())
+        return found
+
+    def _with_local_addresses(self, endpoint: TraceEndpoint) -> TraceEndpoint:
+        """Returns ``endpoint`` with the addresses to test: IPv6 ones if such an address was typed.
+
+        The macvlan and ipvlan addresses of a task are visible only from inside its container.
+        """
+        inside, six = self._found.view.containers.get(endpoint.id), ":" in self._found.target.address
+        links = [one for one in (inside.interfaces if inside else ()) if one.kind in ("macvlan", "ipvlan")]
+        own = [text.partition("/")[0] for one in links for text in one.addresses if not text.startswith("fe80")]
+        local = min(own, key=lambda address: (":" in address) != six, default="")
+        addresses = {**endpoint.addresses, **(endpoint.ipv6 if six else {})}
+        return replace(endpoint, addresses={id: one or local for id, one in addresses.items() if one or local})
+
+    def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:
+        """Returns extra nodes to check for duplicate IP addresses: those that run tasks on ``networks``."""
+        index, snapshot = relations(self._cluster.snapshot), self._cluster.snapshot
+        common = [id for id in networks if (one := snapshot.networks.get(id)) is not None and not one.ingress]
+        node_ids = {task.node_id for id in common for task in index.tasks_in(id) if task.state == "running"}
+        return sorted(node_ids - set(nodes))[:_MAX_OTHER_NODES]
+
+    def _target_nodes(self) -> set[str]:
+        """Returns the IDs of the nodes that run the destination of the connectivity trace.
+
+        If the destination is a service with no running task, returns the nodes on which its tasks are starting.
+        """
+        service = self._found.target.service
+        tasks = relations(self._cluster.snapshot).tasks_of(service.id) if service is not None else ()
+        starting = {task.node_id for task in tasks if task.state in STARTING_STATES and task.desired_state == "running"}
+        return {endpoint.node_id for endpoint in self._to} or starting
+
+    def _chosen_ports(self) -> tuple[int, ...]:
+        """Returns the destination ports for a connectivity test.
+
+        If the user named no port, these are the ports that the destination listens on. Failing that, they are the
+        container ports that its service publishes. A TCP test switches to UDP ports if there are no TCP ports.
+        """
+        if self._port:
+            return (self._port,)
+        inside = [
+            self._found.view.containers[endpoint.id]
+            for endpoint in self._to
+            if endpoint.id in self._found.view.containers
+        ]
+        listeners = [one for container in inside for one in container.sockets if one.state == "listening"]
+        published = self._found.target.service.ports if self._found.target.service is not None else ()
+        for protocol in (self._found.protocol, "udp"):
+            open_to = {one.port: not one.local.startswith("127.") for one in listeners if one.protocol == protocol}
+            ports = sorted(port for port, is_open in open_to.items() if is_open) or sorted(open_to)
+            ports = ports or [one.target for one in published if one.protocol == protocol]
+            if ports:
+                self._found.protocol = protocol
+                return tuple(ports[:_MAX_PORTS])
+        return ()
+
+    async def _try_gossip(self, sources: Collection[str], targets: set[str]) -> None:
+        """Tests whether the nodes in ``sources`` can connect to the gossip port (7946) of those in ``targets``.
+
+        This port needs its own test, because overlay traffic keeps working for a while after the port is blocked.
+        """
+        view = self._found.view
+        testers = {node: PortTester(partial(self._inside.request, node)) for node in sources if node in view.nodes}
+        checks = [(a, b, GOSSIP_TCP) for a in testers for b in targets if a != b]
+        results, _ = await run_checks(checks, testers, {b: view.address(b) for b in targets}, retry=False, limit=1.0)
+        self._found.port_checks.update(results)
+
+    async def _try_mesh(self) -> None:
+        """Tests each task behind the routing mesh from the nodes' load balancers: a connection gets only one task."""
+        found = self._found
+        if hosts := [one.addresses[found.ingress] for one in found.mesh_backends()]:
+            balancers = list(map(mesh_of, self._to))
+            tests = [test for one in balancers for test in (self._ping(one, hosts, {SMALL}), self._connect(one, hosts))]
+            await asyncio.gather(*tests)
+
+    async def _try_sizes(self) -> None:
+        """Sends full-size pings over each part of the connections that work, and finds out where they are lost."""
+        found = self._found
+        found.sizes = suspects.size_tests(found)
+        tests = {(one.sender.name, one.address, one.size): one for path in found.sizes.values() for one in path}
+
+        async def send(test: SizeTest) -> None:
+            known = found.ping(test.sender, test.address)
+            if known is None or known.result == "ok":
+                await self._ping(test.sender, [test.address], {test.size, *(() if known else (SMALL,))}, limit=0.7)
+            if (ping := found.ping(test.sender, test.address, test.size)) is not None and ping.mtu:
+                await self._ping(test.sender, [test.address], {ping.mtu}, limit=0.7)
+
+        await asyncio.gather(*map(send, tests.values()))
+        for test, size in [(one, size) for one in tests.values() if (size := suspects.lost_size(found, one))][:1]:
+            await asyncio.gather(
+                self._ping(test.sender, [test.address], {one for one in _SIZES if one < size}),
+                self._follow(suspects.SuspectPath(test.sender, test.address, -size, test.receiver)),
+            )
+
+    async def _follow(self, path: suspects.SuspectPath) -> None:
+        followed = await follow(self._inside, suspects.plan(self._found, path))
+        if followed is not None:
+            self._found.fates[path.sender.name, path.address, path.port] = explain(followed)
+
+    async def _read_tracked(self, node: TraceEndpoint) -> None:
+        self._found.tracked[node.node_id] = (await self._request(node, TrackedFlows, "tracked", port=self._port)).flows
+
+    async def _resolve(self, endpoint: TraceEndpoint) -> None:
+        names = names_of(self._found.target)
+        if names:
+            for named in (await self._request(endpoint, responses.LookupResults, "resolve", names=names)).named:
+                self._found.lookups[endpoint.name, named.name] = named
+
+    async def _try_from(self, endpoint: TraceEndpoint) -> None:
+        """Tests routing, connecting and ping from ``endpoint`` to the destination of the connectivity test."""
+        hosts = self._hosts(endpoint)
+        if not hosts:
+            return
+        for route in (await self._request(endpoint, responses.RouteResults, "route_get", to=hosts)).routes:
+            self._found.routes[endpoint.name, route.to] = route
+        count = _FEW if len(hosts) <= _FEW else 0
+        await asyncio.gather(self._connect(endpoint, hosts), self._ping(endpoint, hosts, {SMALL}, count))
+
+    def _hosts(self, endpoint: TraceEndpoint) -> list[str]:
+        """Returns the IP addresses that a connectivity test should try to reach.
+
+        ``endpoint`` is the container or node that the test connects from. If the destination is a service, its virtual
+        IPs come first, then the addresses of its replicas.
+        """
+        target = self._found.target
+        if target.host:
+            named = self._found.lookups.get((endpoint.name, target.host))
+            return [target.host] if is_address(target.host) else list(named.addresses if named is not None else ())
+        shared = [common(endpoint, one) for one in self._to if not target.is_node]
+        addresses = [address for networks in shared for address in virtual(target.service, networks)]
+        if target.address:
+            addresses = [target.address]
+        others = [one for one in self._to if one.name != endpoint.name] or self._to
+        addresses += [address for one in others for address in self._found.addresses(endpoint, one)]
+        return list(dict.fromkeys(addresses))
+
+    async def _connect(self, endpoint: TraceEndpoint, hosts: Sequence[str], limit: float = 0.0) -> None:
+        to, protocol = [(host, port) for host in hosts for port in self._found.ports], self._found.protocol
+        response = await self._request(
+            endpoint, responses.ConnectResults, "connect", limit=limit or _CONNECT_TIMEOUTS[protocol], to=to, protocol=protocol
+        )
+        self._found.connected.update({(endpoint.name, one.host, one.port): one for one in response.connected})
+
+    async def _ping(
+        self, endpoint: TraceEndpoint, hosts: Sequence[str], sizes: Collection[int], count: int = 0, limit: float = 1.0
+    ) -> None:
+        response = await self._request(
+            endpoint, responses.PingResults, "ping", limit=limit, to=hosts, sizes=sorted(sizes), count=count
+        )
+        self._found.pinged.update({(endpoint.name, one.host, one.size): one for one in response.pinged})
+
+    async def _watch_attempts(self, endpoint: TraceEndpoint, limit: float) -> None:
+        if endpoint.id:
+            self._found.attempts[endpoint.name] = await self._request(
+                endpoint, responses.ConnectAttempts, "dials", limit=limit
+            )
+
+    def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
+        """Returns up to eight client containers in this test whose kernel counters show failed TCP connects."""
+        sources = []
+        for endpoint in self._from:
+            inside = self._found.view.containers.get(endpoint.id, responses.ContainerNetState())
+            if inside.errors.get("AttemptFails", 0) >= (max(1, inside.seconds / 60) if each_minute else 1):
+                sources.append(endpoint)
+        return sources[:8]
+
+    async def _investigate(self) -> None:
+        """Runs follow-up tests to find out why a connectivity test failed.
+
+        For example, it captures packets and reads firewall rules.
+        """
+        found = self._found
+        no_gossip = any(result != "ok" for result in found.port_checks.values())
+        normal = ("open", "timed out") if found.protocol == "udp" else ("open",)
+        failing = any(one.result not in normal for one in found.connected.values())
+        source_nodes = {endpoint.node_id for endpoint in self._from}
+        clients = [] if failing or no_gossip or found.view.hung else self._sources_with_failures(each_minute=True)
+        work = [self._watch_attempts(endpoint, _WATCH_LONG) for endpoint in clients]
+        work += [self._read_again(endpoint) for endpoint in self._to if endpoint.id]
+        work += [self._retest(), *map(self._follow, suspects.failing_paths(found))]
+        if found.protocol == "udp" and found.target.backends:
+            work += map(self._read_tracked, self._to)
+        if no_gossip:
+            # Testing from other nodes distinguishes a node that is down from a partition.
+            work.append(self._try_gossip(set(self._found.view.nodes) - source_nodes, self._target_nodes()))
+        if any(one.result == "no such name" for one in self._found.lookups.values()) and self._to:
+            work.append(self._try_ports())
+        if failing or no_gossip:
+            work.append(self._try_elsewhere())
+            work.append(
+                self._try_gossip(set(self._found.view.nodes), set(filter(self._found.view.seen_at, source_nodes)))
+            )
+        await asyncio.gather(*work)
+
+    async def _try_ports(self) -> None:
+        """Tests the ports that Swarm itself needs between the nodes, such as 7946."""
+        self._found.port_checks.update(await ports_between(self._cluster, self._found.view, retry=False))
+
+    async def _try_elsewhere(self) -> None:
+        """Tries the connection from other containers, to tell a faulty node from a faulty destination."""
+        target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
+        tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
+        if target is None or not self._found.ports:
+            return
+        index, chosen = relations(self._cluster.snapshot), dict[str, tuple[TraceEndpoint, str]]()
+        for id, address in target.addresses.items():
+            for task in index.tasks_in(id):
+                if task.state == "running" and task.container_id and task.container_id not in tested_ids:
+                    caller = TraceEndpoint(index.task_name(task), task.node_id, task.container_id)
+                    chosen.setdefault(task.node_id, (caller, address))
+
+        async def connect_from(endpoint: TraceEndpoint, address: str) -> None:
+            to = [(address, self._found.ports[0])]
+            response = await self._request(
+                endpoint, responses.ConnectResults, "connect", to=to, protocol=self._found.protocol
+            )
+            if response.connected:
+                label = f"{endpoint.name} on {self._found.view.name(endpoint.node_id)}"
+                self._found.elsewhere[label] = response.connected[0].result == "open"
+
+        await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
+
+    async def _read_again(self, endpoint: TraceEndpoint) -> None:
+        """Records the state of the destination container's sockets after a connectivity test.
+
+        Retries while the server has unaccepted connections, so that a briefly busy server is not reported as stuck.
+        """
+        for _ in range(3):
+            state = self._found.after[endpoint.id] = await self._request(
+                endpoint, responses.ContainerNetState, "container"
+            )
+            if not any(one.waiting for one in state.sockets if one.state == "listening"):
+                break
+            await asyncio.sleep(0.3)
+        refusing = {port for (_, host, port), one in self._found.connected.items() if one.result == "refused"}
+        if refusing & {one.port for one in state.sockets if one.state == "listening"}:
+            await self._connect(endpoint, [LOOPBACK], 0.5)  # it may listen on IPv6 only
+
+    async def _retest(self) -> None:
+        """Measures the loss of the first path between containers that loses pings.
+
+        On an encrypted network, the nodes count its ESP packets meanwhile: those cannot be followed.
+        """
+        found, view = self._found, self._found.view
+        paths = ((a, b, address) for a in self._from for b in self._to for address in found.addresses(a, b))
+        failing = next(((a, b, address) for a, b, address in paths if self._loses(a, address)), None)
+        if failing is None:
+            return
+        a, b, address = failing
+        encrypted = any(one.encrypted for one in found.target.networks if one.id in common(a, b))
+        ready = {node: asyncio.Event() for node in {a.node_id, b.node_id} - self._inaccessible if encrypted}
+
+        async def sniff(node: str) -> None:
+            values = {"started": ready[node], "limit": 1.8, "port": view.data_port}
+            result = await self._inside.request(node, responses.SniffResult, "sniff", timeout=_SNIFF_TIMEOUT, **values)
+            ready[node].set()  # also if sniffing never began
+            if result is not None:
+                found.sniffed[node] = result
+
+        async def retest() -> None:
+            await asyncio.gather(*(event.wait() for event in ready.values()))
+            await asyncio.gather(
+                self._ping(a, [address], {SMALL}, _MANY),
+                self._ping(TraceEndpoint(view.name(a.node_id), a.node_id), [view.address(b.node_id)], {SMALL}),
+                self._try_gossip({a.node_id}, {b.node_id}),
+            )
+            if (ping := found.ping(a, address)) is not None and ping.result == "ok" and ping.lost:
+                await self._follow(suspects.SuspectPath(a, address, -SMALL, b))
+
+        await asyncio.gather(retest(), *map(sniff, ready))
+
+    def _loses(self, endpoint: TraceEndpoint, address: str) -> bool:
+        """Returns whether some pings are lost, or all packets are. A host that only ignores pings does not count."""
+        ping = self._found.ping(endpoint, address)
+        calls = {one.result for key, one in self._found.connected.items() if key[:2] == (endpoint.name, address)}
+        return ping is not None and bool(ping.lost if ping.result == "ok" else not calls & {"open", "refused"})
+
+    async def _request(
+        self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: Any
+    ) -> _Response:
+        """Runs one network test from inside the network namespace of ``endpoint``, a container or a node.
+
+        ``do`` names the test, such as ``"ping"``. ``kind`` is the class of the result, such as ``PingResults``. Returns
+        an empty result if the test could not be run.
+        """
+        if endpoint.node_id in self._inaccessible:
+            return kind()
+        return await self._inside.request(endpoint.node_id, kind, do, at=endpoint.id, limit=limit, **values) or kind()
