@@ -47,8 +47,18 @@ def explain(followed: FollowedPacket) -> PacketFate:
     delivered = request.transits[-1].is_local and request.transits[-1].departure is None
     leg = reply if reply is not None and journey.reply else request
     last = next((one for one in reversed(leg.steps) if one.link.details.master or not one.seen.foreign), None)
-    where = f"{'its reply was ' if leg is reply else ''}last seen {last}" if last else f"it never left {journey.plan.client}"
-    fate = PacketFate(where, request.transits[-1].namespace, request.transits[-1].destination, journey.summary(), unread=_unread(followed))
+    where = (
+        f"{'its reply was ' if leg is reply else ''}last seen {last}"
+        if last
+        else f"it never left {journey.plan.client}"
+    )
+    fate = PacketFate(
+        where,
+        request.transits[-1].namespace,
+        request.transits[-1].destination,
+        journey.summary(),
+        unread=_unread(followed),
+    )
     if (fault := next(filter(None, _culprits(followed, leg, delivered)), None)) is not None:
         further = tuple(one for one in _tunnel_rules(followed, leg) if one.fix_on != fault.fix_on)[:1]
         return replace(fate, fault=replace(fault, evidence=(*fault.evidence, where)), certain=True, further=further)
@@ -72,7 +82,11 @@ def _tunnel_rules(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault]:
             for link in (one for one in journey.links if not one.namespace.at and one.details.has_address(own)):
                 packet = replace(start.packet, traversal=traversal, source=source, destination=target)
                 packet = replace(packet, local_addresses=journey.addresses(link.namespace))
-                packet = replace(packet, out_interface=link.details.name) if own == source else replace(packet, in_interface=link.details.name)
+                packet = (
+                    replace(packet, out_interface=link.details.name)
+                    if own == source
+                    else replace(packet, in_interface=link.details.name)
+                )
                 decision = _decide(followed, link.namespace, packet)
                 if decision is not None and decision.outcome is Outcome.BLOCKS:
                     yield stack.firewall_fault(link.namespace, packet, decision, tunnel=True)
@@ -181,7 +195,9 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
             yield links.arp_ignored(journey, owner)
         yield from _arp_filters(followed, transit, sender, owner)
     if tail:
-        yield links.traffic_control(journey, [one for one in segment if unresolved or one.namespace == tail[-1].namespace], counted=True)
+        yield links.traffic_control(
+            journey, [one for one in segment if unresolved or one.namespace == tail[-1].namespace], counted=True
+        )
     for port, packet in _bridge_passes(followed, tail, segment):
         decision = _decide(followed, port.namespace, packet)
         if decision is not None and decision.outcome is Outcome.BLOCKS:
@@ -204,10 +220,17 @@ def _bridge_passes(
             yield step, bridged(followed.journey, step, next(iter(ports), None))
 
 
-def _arp_filters(followed: FollowedPacket, transit: Transit, sender: PathLink, owner: PathLink | None) -> Iterator[NetworkFault]:
+def _arp_filters(
+    followed: FollowedPacket, transit: Transit, sender: PathLink, owner: PathLink | None
+) -> Iterator[NetworkFault]:
     """Yields the rules at either end that drop the ARP request or its reply; for IPv6, neighbour discovery is skipped."""
     source, target = transit.routing.route.source if transit.routing is not None else "", transit.next_hop
-    passes = [(sender, source, target, True), (owner, source, target, False), (owner, target, source, True), (sender, target, source, False)]
+    passes = [
+        (sender, source, target, True),
+        (owner, source, target, False),
+        (owner, target, source, True),
+        (sender, target, source, False),
+    ]
     for link, start, end, outgoing in passes if ":" not in target else ():
         if link is None:
             continue
@@ -250,7 +273,11 @@ def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | Non
             if marked.rule is not None and marked.rule.mark and marked.rejects:
                 yield routes.blame_choice(last, marked)
         decision = last.decision()
-        if decision is not None and decision.outcome is Outcome.MAY_BLOCK and not (last.is_tunnel and last.arrival is None):
+        if (
+            decision is not None
+            and decision.outcome is Outcome.MAY_BLOCK
+            and not (last.is_tunnel and last.arrival is None)
+        ):
             yield _firewall(last, decision)
         if decision is not None and decision.outcome is Outcome.ACCEPTS:
             yield links.traffic_control(journey, _own_links(followed, last), counted=False)
@@ -283,8 +310,14 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
     ends, refusal = _ends(followed, last), followed.journey.refusal
     tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel] or [None]
     if last.departure is None and last.routing is not None and last.routing.next_mac == "" and ends is not None:
-        message = f"Nothing responds to {space} at {last.next_hop}: its ARP requests on {ends[0].details.name} get no reply."
-        hint = "switches and hypervisors drop the MAC addresses of macvlan containers unless told otherwise" if ends[0].details.kind == "macvlan" else ""
+        message = (
+            f"Nothing responds to {space} at {last.next_hop}: its ARP requests on {ends[0].details.name} get no reply."
+        )
+        hint = (
+            "switches and hypervisors drop the MAC addresses of macvlan containers unless told otherwise"
+            if ends[0].details.kind == "macvlan"
+            else ""
+        )
         return NetworkFault(FaultCause.NO_ANSWER, message, evidence=tuple(filter(None, (route, hint))))
     if (exit := tail[-1]) is None or exit.namespace.at or not exit.seen.outgoing or exit.link.details.master:
         inside = exit.namespace if exit is not None else space

@@ -20,7 +20,9 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
     for link in segment:
         if not link.details.up:
             fix = command_line("ip link set", link.details.name, "up")
-            yield fault_in(link.namespace, FaultCause.INTERFACE_DOWN, f"Interface {link}{_role(journey, link)} is down.", fix)
+            yield fault_in(
+                link.namespace, FaultCause.INTERFACE_DOWN, f"Interface {link}{_role(journey, link)} is down.", fix
+            )
     for link in segment:
         own, space, peer = link.details, link.namespace, journey.peer(link)
         is_port = own.kind == "vxlan" or (own.kind == "veth" and not own.master and not _has_address(link))
@@ -32,7 +34,9 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
             yield fault_in(space, FaultCause.INTERFACE_TAKEN_OVER, message, fix, hint)
         if not own.forwarding and own.up and own.carrier:
             message = f"The bridge port {link}{_role(journey, link)} is not in the forwarding state."
-            yield fault_in(space, FaultCause.BRIDGE_PORT, message, command_line("bridge link set dev", own.name, "state", 3))
+            yield fault_in(
+                space, FaultCause.BRIDGE_PORT, message, command_line("bridge link set dev", own.name, "state", 3)
+            )
     isolated = [one for one in segment if one.details.isolated]
     if len(isolated) > 1 and isolated[0].namespace == isolated[1].namespace:
         first, second = isolated[0].details.name, isolated[1].details.name
@@ -45,7 +49,9 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
         yield fault_in(tunnels[-1].namespace, FaultCause.VXLAN_BLOCKED, f"The VXLAN devices differ: {ends}.")
     for link in segment:
         if 0 < link.details.mtu < size - 4:  # drivers leave room for a VLAN tag
-            message = f"{link}{_role(journey, link)} has an MTU of {link.details.mtu}, and drops packets of {size} bytes."
+            message = (
+                f"{link}{_role(journey, link)} has an MTU of {link.details.mtu}, and drops packets of {size} bytes."
+            )
             fix = command_line("ip link set", link.details.name, "mtu", max(one.details.mtu for one in segment))
             yield fault_in(link.namespace, FaultCause.MTU, message, fix, "connections open, then hang")
     for link in segment:
@@ -87,7 +93,11 @@ def traffic_control(journey: Journey, links: Iterable[PathLink], *, counted: boo
                 message = f"Traffic control on {link}{_role(journey, link).rstrip(',')} stops the packets: its {queue.kind} qdisc."
                 where = queue.kind if queue.kind in _FILTER_QDISCS else "root"
                 fix = command_line("tc qdisc del dev", queue.interface, where)
-                count = f"it dropped or held back {queue.drops} during the test" if counted else "nothing else there stops them"
+                count = (
+                    f"it dropped or held back {queue.drops} during the test"
+                    if counted
+                    else "nothing else there stops them"
+                )
                 return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, fix, count)
     return None
 
@@ -106,7 +116,11 @@ def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFau
     """Returns a fault if the sender's neighbour entry for the next hop is not the MAC address of its owner."""
     cached, address = transit.routing.next_mac if transit.routing is not None else None, transit.next_hop
     for link in (sender, owner):
-        if not link.details.arp and link.details.kind in ("", "veth", "bridge", "macvlan") and link.details.mac.strip("0:"):
+        if (
+            not link.details.arp
+            and link.details.kind in ("", "veth", "bridge", "macvlan")
+            and link.details.mac.strip("0:")
+        ):
             fix = command_line("ip link set", link.details.name, "arp", "on")
             return fault_in(link.namespace, FaultCause.KERNEL_SETTING, f"ARP is switched off on {link}.", fix)
     if not cached or cached == owner.details.mac or not owner.details.mac:
@@ -127,7 +141,9 @@ def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> N
     name = used[0].details.name
     message = f"The bridge of {right.namespace} sends frames for {owner.namespace.label} to {name}, not to {right.details.name}."
     fix = command_line("bridge fdb del", owner.details.mac, "dev", name, "master")
-    return fault_in(right.namespace, FaultCause.STALE_FORWARDING, message, fix, "its forwarding entry (bridge fdb) is wrong")
+    return fault_in(
+        right.namespace, FaultCause.STALE_FORWARDING, message, fix, "its forwarding entry (bridge fdb) is wrong"
+    )
 
 
 def arp_ignored(journey: Journey, owner: PathLink) -> NetworkFault | None:

@@ -19,7 +19,9 @@ _STANDARD_RULES = (PolicyRule(priority=0, table=_LOCAL), PolicyRule(priority=327
 def fault_in(namespace: PathNamespace, cause: FaultCause, message: str, fix: str = "", *evidence: str) -> NetworkFault:
     """Returns a fault whose ``fix`` has to run in ``namespace``."""
     node = namespace.node
-    return NetworkFault(cause, message, FaultLocation(node), namespace.command(fix), node, tuple(filter(None, evidence)))
+    return NetworkFault(
+        cause, message, FaultLocation(node), namespace.command(fix), node, tuple(filter(None, evidence))
+    )
 
 
 def within(address: str, subnet: str) -> bool:
@@ -77,7 +79,10 @@ def _route_arguments(route: TableRoute) -> list[str]:
 
 
 def _rule_text(rule: PolicyRule) -> str:
-    ports = {name: "-".join(map(str, dict.fromkeys(both or ()))) for name, both in (("sport", rule.source_ports), ("dport", rule.ports))}
+    ports = {
+        name: "-".join(map(str, dict.fromkeys(both or ())))
+        for name, both in (("sport", rule.source_ports), ("dport", rule.ports))
+    }
     selectors = {"from": rule.source or "all", "to": rule.destination, "iif": rule.interface, "ipproto": rule.protocol}
     selectors |= {**ports, "fwmark": hex(rule.mark) if rule.mark else ""}
     words = [f"{name} {value}" for name, value in selectors.items() if value]
@@ -124,7 +129,9 @@ def choice_of(transit: Transit) -> RouteChoice | None:
 def blame_choice(transit: Transit, choice: RouteChoice, *evidence: str) -> NetworkFault:
     space, route = transit.namespace, choice.route
     to = f"{transit.what} to {choice.address}"
-    effect = f"discards {to}" if choice.rejects or route is None else f"sends {to} via {route.gateway or route.interface}"
+    effect = (
+        f"discards {to}" if choice.rejects or route is None else f"sends {to} via {route.gateway or route.interface}"
+    )
     message = f"{'In' if space.at else 'On'} {space}, {choice} {effect}."
     return fault_in(space, FaultCause.NO_ROUTE, message, choice.removal, *evidence)
 

@@ -15,15 +15,23 @@ from backends.quoting import command_line, join
 from backends.state.wording import plural
 
 
-def firewall_fault(namespace: PathNamespace, packet: Packet, decision: Decision, *, tunnel: bool = False) -> NetworkFault:
+def firewall_fault(
+    namespace: PathNamespace, packet: Packet, decision: Decision, *, tunnel: bool = False
+) -> NetworkFault:
     port = packet.source_port if packet.is_reply else packet.port
     if tunnel:
         traffic = f"VXLAN packets from {packet.source} to {packet.destination} (UDP {port})"
     elif packet.protocol in ("tcp", "udp"):
         service = f"{packet.protocol.upper()} port {port}"
-        traffic = f"replies from {service} of {packet.source}" if packet.is_reply else f"traffic to {service} of {packet.destination}"
+        traffic = (
+            f"replies from {service} of {packet.source}"
+            if packet.is_reply
+            else f"traffic to {service} of {packet.destination}"
+        )
     else:
-        traffic = f"{'ARP requests for' if packet.protocol == 'arp' else f'{packet.size}-byte pings to'} {packet.destination}"
+        traffic = (
+            f"{'ARP requests for' if packet.protocol == 'arp' else f'{packet.size}-byte pings to'} {packet.destination}"
+        )
     tool = f" ({decision.owner})" if decision.owner else ""
     message = f"The firewall {'in' if namespace.at else 'on'} {namespace}{tool} {decision.action or 'drops'} {traffic}."
     count = f"it matched {plural(decision.packets, 'packet')} during the test" if decision.packets else ""
@@ -47,7 +55,9 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
             return fault_in(space, cause, message, fix, text, rule.note)
     sent = transit.departure.seen.source if transit.departure is not None and not transit.is_tunnel else ""
     if sent and sent != packet.source and packet.source and sent not in packet.local_addresses:
-        message = f"A NAT rule on {space} changes the source address to {sent}, which it does not have: no reply returns."
+        message = (
+            f"A NAT rule on {space} changes the source address to {sent}, which it does not have: no reply returns."
+        )
         return fault_in(space, FaultCause.FIREWALL, message, fix, text)
     return None
 
@@ -67,7 +77,9 @@ def not_masqueraded(journey: Journey, transit: Transit) -> NetworkFault | None:
     message = f"Packets leave {transit.namespace} with the container's private address {source}: no reply can return."
     fix = f"{'ip6tables' if ':' in source else 'iptables'} -t nat -I POSTROUTING {rule}"
     hint = "Docker adds that rule when it starts, unless iptables or enable_ip_masquerade is false"
-    return fault_in(transit.namespace, FaultCause.DOCKER_RULES_LOST, message, fix, f"no MASQUERADE rule applies to {subnet}", hint)
+    return fault_in(
+        transit.namespace, FaultCause.DOCKER_RULES_LOST, message, fix, f"no MASQUERADE rule applies to {subnet}", hint
+    )
 
 
 def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
@@ -88,29 +100,57 @@ def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
             "and the sender gets no ICMP error that says so."
         )
         six = ":" in packet.destination
-        clamp = ("-p", "tcp", "--tcp-flags", "SYN,RST", "SYN", "-j", "TCPMSS", "--set-mss", str(out.mtu - 40 - 20 * six))
+        clamp = (
+            "-p",
+            "tcp",
+            "--tcp-flags",
+            "SYN,RST",
+            "SYN",
+            "-j",
+            "TCPMSS",
+            "--set-mss",
+            str(out.mtu - 40 - 20 * six),
+        )
         fix = f"{'ip6tables' if six else 'iptables'} -t mangle -I FORWARD {join(clamp)}"
-        yield fault_in(space, FaultCause.MTU, message, fix, "a firewall drops the ICMP error, so path MTU discovery fails")
+        yield fault_in(
+            space, FaultCause.MTU, message, fix, "a firewall drops the ICMP error, so path MTU discovery fails"
+        )
     direction = "out" if transit.arrival is None else "in" if transit.is_local else "fwd"
     for policy in transit.routing.ipsec if transit.routing is not None else ():
         source = packet.source or (transit.routing.route.source if transit.routing is not None else "")
         applies = policy.direction == direction or (direction, policy.direction) == ("fwd", "out")
-        if applies and within(source, policy.source) and within(transit.destination, policy.destination) and policy.port in (0, packet.port):
+        if (
+            applies
+            and within(source, policy.source)
+            and within(transit.destination, policy.destination)
+            and policy.port in (0, packet.port)
+        ):
             effect = "blocks" if policy.blocks else "requires encryption for"
-            message = f"An IPsec policy on {space} {effect} {transit.what} from {policy.source} to {policy.destination}."
+            message = (
+                f"An IPsec policy on {space} {effect} {transit.what} from {policy.source} to {policy.destination}."
+            )
             fix = command_line("ip xfrm policy delete index", policy.index, "dir", policy.direction)
-            yield fault_in(space, FaultCause.ENCRYPTION, message, fix, "it is not one of Docker's; ip xfrm policy lists it")
+            yield fault_in(
+                space, FaultCause.ENCRYPTION, message, fix, "it is not one of Docker's; ip xfrm policy lists it"
+            )
     if transit.is_local and capture.counters.get("InCsumErrors"):
         yield _corrupt(journey, transit)
     off = f"ipv6/conf/{packet.in_interface}/disable_ipv6"
     if ":" in packet.destination and capture.settings.get(off):
-        yield fault_in(space, FaultCause.KERNEL_SETTING, f"IPv6 is switched off on {packet.in_interface} of {space}.", sysctl(off, 0))
+        yield fault_in(
+            space,
+            FaultCause.KERNEL_SETTING,
+            f"IPv6 is switched off on {packet.in_interface} of {space}.",
+            sysctl(off, 0),
+        )
 
 
 def _expired(journey: Journey, transit: Transit) -> NetworkFault:
     leg = journey.reply if transit.packet.is_reply else journey.request
     sender, name = leg[0].namespace, "ipv4/ip_default_ttl"
-    message = f"The TTL of the {transit.what} runs out on {transit.namespace}: they leave {sender} with {leg[0].seen.ttl}."
+    message = (
+        f"The TTL of the {transit.what} runs out on {transit.namespace}: they leave {sender} with {leg[0].seen.ttl}."
+    )
     if (ttl := journey.captures[sender].settings.get(name, 64)) == leg[0].seen.ttl < 8:
         return fault_in(sender, FaultCause.KERNEL_SETTING, message, sysctl(name, 64), f"{setting_name(name)} is {ttl}")
     return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", "a routing loop or a TTL rule lowers it")

@@ -112,7 +112,7 @@ def _leg(journey: Journey, steps: tuple[PathStep, ...], origin: Transit | None) 
     if not transits or transits[-1].departure is None:
         return leg
     last, tail = transits[-1], leg.tail
-    entered = [one for one in tail if not one.seen.outgoing and not one.seen.foreign or one.link.details.master]
+    entered = [one for one in tail if (not one.seen.outgoing and not one.seen.foreign) or one.link.details.master]
     owner = journey.owner(last.destination, tail[0].link)
     here = last.namespace.node_id
     far = owner.namespace.node_id if owner is not None else journey.plan.servers.get(last.destination, here)

@@ -24,7 +24,14 @@ _PROTOCOLS = {6: "tcp", 17: "udp", 1: "icmp", 58: "icmp"}
 _TIMESTAMP = 35  # SO_TIMESTAMPNS
 _MAX_SIGHTINGS = 400
 #: Kernel counters of dropped packets, in the files of ``/proc/net``.
-_COUNTERS = ("InCsumErrors", "IPReversePathFilter", "ListenOverflows", "RcvbufErrors", "TCPMD5NotFound", "TCPMinTTLDrop")
+_COUNTERS = (
+    "InCsumErrors",
+    "IPReversePathFilter",
+    "ListenOverflows",
+    "RcvbufErrors",
+    "TCPMD5NotFound",
+    "TCPMinTTLDrop",
+)
 _stop = {}  # type: dict[int, threading.Event]
 
 
@@ -39,7 +46,12 @@ def _filter(mark: int, data_port: int) -> "list[tuple[int, int, int, int]]":
     def marked(*offsets: int) -> "list[Any]":
         return [line for at in offsets for line in ((half_behind, at), (mask, -MARKS), (equal, mark, "yes", ""))]
 
-    lines += marked(0, 2) + [(half_behind, 2), (equal, data_port, "", "no"), (half_behind, 28), (equal, _IP6, "six", "")]
+    lines += marked(0, 2) + [
+        (half_behind, 2),
+        (equal, data_port, "", "no"),
+        (half_behind, 28),
+        (equal, _IP6, "six", ""),
+    ]
     # Ports, a ping's identifier, and the source port that an ICMP error quotes.
     lines += marked(50, 52, 54, 78) + [(jump, 0, "no", ""), "six"] + marked(70, 72, 74)
     lines += ["no", (0x06, 0), "yes", (0x06, 200)]
@@ -137,7 +149,9 @@ class _Capture:
 
     def add(self, sighting: "dict[str, Any] | None") -> None:
         """Keeps the first of equal sightings, such as a retransmission. ARP may fill only half of the list."""
-        if sighting is not None and len(self.sightings) < (_MAX_SIGHTINGS if "mark" in sighting else _MAX_SIGHTINGS / 2):
+        if sighting is not None and len(self.sightings) < (
+            _MAX_SIGHTINGS if "mark" in sighting else _MAX_SIGHTINGS / 2
+        ):
             self.sightings.setdefault(repr(sorted(dict(sighting, at=0, size=0).items())), sighting)
 
     def result(self) -> "dict[str, Any]":

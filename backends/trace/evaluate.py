@@ -143,7 +143,14 @@ def _between(evidence: Evidence, first: TracedPath) -> list[str]:
     """Returns service pairs, such as ``web to db``, that a broken link between two nodes probably also affects."""
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next((one.node_id for one in evidence.source.endpoints if one.name == first.source), "")
-    target_node = next((one.node_id for one in evidence.target.endpoints if one.name in (first.target, first.target.rpartition(":")[0])), "")
+    target_node = next(
+        (
+            one.node_id
+            for one in evidence.target.endpoints
+            if one.name in (first.target, first.target.rpartition(":")[0])
+        ),
+        "",
+    )
     running = [
         {task.service_id for task in index.tasks_on(node) if task.state == "running" and task.service_id}
         for node in (source_node, target_node)

@@ -143,7 +143,11 @@ def _from_node(pair: Pair) -> HopOutcome:
         return passed(NETWORK, f"{pair.target.name} has an address on the physical network")
     if routed:
         return macvlan_host(pair, next(one for one in pair.target.networks if one.driver in _ROUTED))
-    kind = "overlay addresses" if any(one.driver == "overlay" for one in pair.target.networks) else "another node's bridge networks"
+    kind = (
+        "overlay addresses"
+        if any(one.driver == "overlay" for one in pair.target.networks)
+        else "another node's bridge networks"
+    )
     message = (
         f"A host cannot reach {kind} directly: "
         f"{pair.a.name} can reach {pair.target.name} only through a published port."

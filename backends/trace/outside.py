@@ -79,7 +79,9 @@ def _route(pair: Pair) -> HopOutcome:
     is_local = pair.works or (pair.fate is not None and pair.fate.fault is None)
     for network in networks if is_address(address) and not is_local else ():
         if network.driver in ("macvlan", "ipvlan"):
-            if pair.view.nodes.get(pair.a.node_id) and any(one.has_address(address) for one in pair.view.nodes[pair.a.node_id].interfaces):
+            if pair.view.nodes.get(pair.a.node_id) and any(
+                one.has_address(address) for one in pair.view.nodes[pair.a.node_id].interfaces
+            ):
                 return macvlan_host(pair, network)
             continue  # its subnet is the physical network's
         if network.driver == "bridge" and pair.b is not None and not pair.cross_node:
@@ -94,7 +96,9 @@ def _route(pair: Pair) -> HopOutcome:
                     "docker network create -d", network.driver, "--subnet", "ANOTHER", f"{network.name}-2"
                 )
                 return pair.fail(NETWORK, FaultCause.SUBNET_OVERLAP, message, fix)
-    if (route.problem if route is not None else not inside.outside) and all(one.internal or one.ingress for one in networks):
+    if (route.problem if route is not None else not inside.outside) and all(
+        one.internal or one.ingress for one in networks
+    ):
         names = [one.name for one in networks]
         message = f"{pair.a.name} is only on internal networks, which have no outside access."
         source = pair.evidence.source.service
@@ -134,7 +138,12 @@ def _published(pair: Pair) -> HopOutcome:
         if wrong and fault.where.node == _target_node(pair) and re.search(rf"port {pair.port}\b", fault.message):
             return failed(PUBLISHED, fault)
     bound_to, node = _own_listeners(pair), _target_node(pair)
-    if _connect_result(pair) == "refused" and bound_to and ":" in pair.address and not any(":" in one for one in bound_to):
+    if (
+        _connect_result(pair) == "refused"
+        and bound_to
+        and ":" in pair.address
+        and not any(":" in one for one in bound_to)
+    ):
         message = f"Port {pair.port} on {node} is open for IPv4 only, but the client uses IPv6."
         return pair.fail(PUBLISHED, FaultCause.ADDRESS_FAMILY, message, node=node)
     if _connect_result(pair) not in ("", "open") and bound_to and not bound_to & {"0.0.0.0", "::", pair.address}:
@@ -148,7 +157,7 @@ def _published(pair: Pair) -> HopOutcome:
         return passed(PUBLISHED, f"{publication.name} publishes {publication.port} → {publication.target} {how}")
     if _connect_result(pair) == "open" or bound_to:
         return passed(PUBLISHED, f"a process on {node} itself listens on port {pair.port}")
-    if pair.b is None or pair.b.node_id not in pair.view.nodes and _connect_result(pair) != "refused":
+    if pair.b is None or (pair.b.node_id not in pair.view.nodes and _connect_result(pair) != "refused"):
         return unknown(PUBLISHED, f"no service publishes it, and the sockets of {node} could not be read")
     if pair.target.key is not None and pair.target.key.kind is not Kind.NODE:
         message = f"Nothing listens on port {pair.port} on {node}; {pair.target.name} uses the host network."
@@ -226,7 +235,9 @@ def _port(pair: Pair) -> HopOutcome:
     for backend in pair.evidence.mesh_backends() if pair.b is not None and hop.result is not HopResult.FAIL else ():
         fate = pair.evidence.fates.get((mesh_of(pair.b).name, backend.addresses[pair.evidence.ingress], pair.port))
         if fate is not None and not fate.left and (lost := pair.lost(fate)) is not None:
-            return failed(PORT, lost, f"the routing mesh on {_target_node(pair)} cannot reach {backend.name}", *fate.seen)
+            return failed(
+                PORT, lost, f"the routing mesh on {_target_node(pair)} cannot reach {backend.name}", *fate.seen
+            )
     if fault is None and (stale := _stale_flow(pair)) is not None:
         return failed(PORT, stale)
     return hop, fault
@@ -245,7 +256,10 @@ def _stale_flow(pair: Pair) -> NetworkFault | None:
         if source in clients and destination == pair.address and is_stale:
             name = _target_node(pair)
             message = f"A conntrack entry on {name} keeps sending an old UDP flow from {source} to {server}, where no task is."
-            fix, hint = command_line("conntrack -D -p udp --dport", pair.port), "new flows work; a client that keeps its source port does not"
+            fix, hint = (
+                command_line("conntrack -D -p udp --dport", pair.port),
+                "new flows work; a client that keeps its source port does not",
+            )
             return pair.fault(FaultCause.STALE_PORT_RULE, message, fix, name, hint, node=name)
     return None
 
@@ -263,7 +277,9 @@ def _listener(pair: Pair) -> HopOutcome:
         return broken
     fate = pair.fate
     if pair.works or not pair.port:
-        return outcomes[0] if outcomes and outcomes[0][0].result is HopResult.PASS else passed(target.LISTENER, "responds")
+        return (
+            outcomes[0] if outcomes and outcomes[0][0].result is HopResult.PASS else passed(target.LISTENER, "responds")
+        )
     if fate is None or not fate.delivered or (pair.evidence.protocol, _connect_result(pair)) == ("udp", "timed out"):
         if _connect_result(pair) != "refused" or (fate is not None and fate.fault is not None):
             return outcomes[0] if outcomes else unknown(target.LISTENER, "no connection reached it")
@@ -271,13 +287,20 @@ def _listener(pair: Pair) -> HopOutcome:
         message = f"The process behind port {pair.port} on {node} is not accepting connections: its queue is full."
         return pair.fail(target.LISTENER, FaultCause.PROCESS_FROZEN, message, node=node)
     if backends and fate is not None and fate.delivered and not fate.ended.at and ":" not in pair.address:
-        message = f"{node} does not forward port {pair.port} to {backends[0].name}: Docker's NAT rule for it is missing."
-        return pair.fail(target.LISTENER, FaultCause.DOCKER_RULES_LOST, message, "systemctl restart docker", node, node=node)
+        message = (
+            f"{node} does not forward port {pair.port} to {backends[0].name}: Docker's NAT rule for it is missing."
+        )
+        return pair.fail(
+            target.LISTENER, FaultCause.DOCKER_RULES_LOST, message, "systemctl restart docker", node, node=node
+        )
     if backends and fate is not None and fate.delivered and not fate.ended.at:
         message = f"{node} does not forward port {pair.port} for IPv6; the routing mesh supports only IPv4."
         return pair.fail(target.LISTENER, FaultCause.ADDRESS_FAMILY, message, node=node)
     refusing = next((one for one in backends if fate is not None and fate.ended.at == one.id), None)
     if refusing is not None and fate is not None:
-        return failed(target.LISTENER, target.refused_fault(Pair(pair.evidence, pair.a, refusing, port, pair.passive_faults), fate.address))
+        return failed(
+            target.LISTENER,
+            target.refused_fault(Pair(pair.evidence, pair.a, refusing, port, pair.passive_faults), fate.address),
+        )
     message = f"Port {pair.port} on {node} refuses connections, although a process listens there."
     return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message, "", "", fate.where if fate is not None else "")

@@ -161,7 +161,11 @@ class Pair:
             at_fault = known.where.node == fault.where.node and fault.cause in _SYMPTOMS.get(known.cause, ())
             if known.cause in _ENTRIES and (not fate.certain or fault.cause in _ENTRIES):
                 at_fault = known.address in (self.address, *self.a.addresses.values(), *self._backend_addresses)
-                at_fault = at_fault and (not known.where.node or any(known.where.node in line for line in fate.seen) or known.where.node == self.node(self.a))
+                at_fault = at_fault and (
+                    not known.where.node
+                    or any(known.where.node in line for line in fate.seen)
+                    or known.where.node == self.node(self.a)
+                )
             if at_fault:
                 return known
         return fault

@@ -179,7 +179,9 @@ def check_vxlan(pair: Pair) -> HopOutcome:
     if not pair.cross_node or not any(one.driver == "overlay" for one in pair.networks):
         return passed(VXLAN, "not needed: no overlay between nodes")
     call, fate = pair.connection, pair.fate
-    if pair.works or (fate is not None and fate.fault is None and (fate.delivered or (call and call.result == "refused"))):
+    if pair.works or (
+        fate is not None and fate.fault is None and (fate.delivered or (call and call.result == "refused"))
+    ):
         return passed(VXLAN, f"{pair.address} does not respond to ping, but other packets arrive")
     fault = pair.lost(fate) or stale or pair.overlay_interface_fault(pair.address)
     if any(one.encrypted for one in pair.networks) and not (fate is not None and fate.certain) and not stale:
@@ -302,8 +304,21 @@ def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
     fix, node = between.mtu_fix(view, nodes, network.name if network is not None else "NETWORK", size, largest)
     if not node and (not pair.networks or network is None):
         # The MSS of new connections is all that can be changed here.
-        syn = ("-p", "tcp", "--tcp-flags", "SYN,RST", "SYN", "-j", "TCPMSS", "--set-mss", largest - 40 - 20 * (":" in pair.address))
-        chains = (command_line("-t mangle -I", chain, flag, pair.address, *syn) for chain, flag in (("POSTROUTING", "-d"), ("PREROUTING", "-s")))
+        syn = (
+            "-p",
+            "tcp",
+            "--tcp-flags",
+            "SYN,RST",
+            "SYN",
+            "-j",
+            "TCPMSS",
+            "--set-mss",
+            largest - 40 - 20 * (":" in pair.address),
+        )
+        chains = (
+            command_line("-t mangle -I", chain, flag, pair.address, *syn)
+            for chain, flag in (("POSTROUTING", "-d"), ("PREROUTING", "-s"))
+        )
         fix, node = "; ".join(f"ip{'6' * (':' in pair.address)}tables {one}" for one in chains), pair.a.node_id
     hint = "raise the MTU between the hosts, or use a network with a smaller one"
     details = (found.message if found is not None else "", *between.mtu_evidence(view, nodes), hint)

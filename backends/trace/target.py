@@ -85,7 +85,11 @@ def not_running(pair: Pair, service: Service) -> NetworkFault:
     if not service.replicas and service.mode == "replicated":
         fix = command_line("docker service scale", f"{service.name}=1")
         return pair.fault(FaultCause.NO_RUNNING_TASK, f"{service.name} is scaled to 0 replicas.", fix)
-    newest = max((one for one in relations(pair.snapshot).tasks_of(service.id) if one.error), key=lambda one: one.since or 0, default=None)
+    newest = max(
+        (one for one in relations(pair.snapshot).tasks_of(service.id) if one.error),
+        key=lambda one: one.since or 0,
+        default=None,
+    )
     error = newest.error if newest is not None else error
     node = pair.view.name(newest.node_id) if newest is not None and newest.node_id else ""
     why = f"{error}{f' (on {node})' if node else ''}" if error else reason
@@ -148,10 +152,14 @@ def check_port(pair: Pair) -> HopOutcome:
         return unknown(PORT, f"{where}: {call.result}; see 'listener' below", *seen)
     if "reset" in call.result and pair.b is not None and pair.b.id:
         message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
-        fault = pair.fault(FaultCause.NO_ANSWER, message, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b))
+        fault = pair.fault(
+            FaultCause.NO_ANSWER, message, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b)
+        )
         return failed(PORT, fault, f"{where}: {call.result}")
     why = "its packet was not followed, or got through when it was sent again"
-    return pair.fail(PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", "", "", why)
+    return pair.fail(
+        PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", "", "", why
+    )
 
 
 def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
@@ -247,7 +255,12 @@ def refused_fault(pair: Pair, address: str) -> NetworkFault:
         return pair.fault(FaultCause.NO_ANSWER, f"{pair.b.name} refuses connections to port {pair.port}.")
     name, node, program = pair.b.name, pair.node(pair.b), listeners[0].process or "The process"
     own = pair.evidence.connected.get((pair.b.name, LOOPBACK, pair.port))
-    if ":" not in address and all(":" in one.local for one in listeners) and own is not None and own.result == "refused":
+    if (
+        ":" not in address
+        and all(":" in one.local for one in listeners)
+        and own is not None
+        and own.result == "refused"
+    ):
         message = f"{program} in {name} listens on IPv6 only, but the client uses IPv4."
         return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it must listen on 0.0.0.0 too", node=node)
     if ":" in address and not any(":" in one.local for one in listeners):

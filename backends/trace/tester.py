@@ -25,7 +25,17 @@ from backends.state.relations import relations
 from backends.swarm_ports import GOSSIP_TCP, PortTester, run_checks
 from backends.trace import suspects
 from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint
-from backends.trace.evidence import LOOPBACK, MAX_REPLICAS, SMALL, Evidence, SizeTest, common, mesh_of, names_of, virtual
+from backends.trace.evidence import (
+    LOOPBACK,
+    MAX_REPLICAS,
+    SMALL,
+    Evidence,
+    SizeTest,
+    common,
+    mesh_of,
+    names_of,
+    virtual,
+)
 
 _Response = TypeVar("_Response", bound=msgspec.Struct)
 #: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
@@ -222,7 +232,12 @@ class Tester:
     async def _connect(self, endpoint: TraceEndpoint, hosts: Sequence[str], limit: float = 0.0) -> None:
         to, protocol = [(host, port) for host in hosts for port in self._found.ports], self._found.protocol
         response = await self._request(
-            endpoint, responses.ConnectResults, "connect", limit=limit or _CONNECT_TIMEOUTS[protocol], to=to, protocol=protocol
+            endpoint,
+            responses.ConnectResults,
+            "connect",
+            limit=limit or _CONNECT_TIMEOUTS[protocol],
+            to=to,
+            protocol=protocol,
         )
         self._found.connected.update({(endpoint.name, one.host, one.port): one for one in response.connected})
 
