@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 
+from backends.fake import following
 from backends.fake.engine_json import Obj
 from backends.fake.packets import encode_capture
 from backends.fake.probe import Sniffer, handle_request
@@ -23,18 +24,32 @@ class FakeInside(FakeProgram):
         super().__init__()
         self._server, self._node_id = server, node_id
         self._held: dict[str, float] = {}
+        self._following: dict[int, asyncio.Event] = {}
 
     async def respond(self, request: Obj) -> Obj:
         if request["do"] == "sniff":
             return await self._sniff(request)
         if request["do"] == "capture":
             return await self._capture(request)
+        if request["do"] == "follow":
+            return await self._follow(request)
+        if request["do"] == "unfollow":
+            self._following.setdefault(request["mark"], asyncio.Event()).set()
+            return {}
+        if request["do"] in following.HANDLERS:
+            return await self._server.simulate(lambda world: following.respond(world, self._node_id, request))
         if request["do"] == "hold":
             self._held[request["name"]] = time.monotonic() + request["seconds"]
             return {}
         response = await self._server.simulate(lambda world: handle_request(world, self._node_id, request))
         await asyncio.sleep(response.pop("takes", 0.0) * _TIME_SCALE)
         return response
+
+    async def _follow(self, request: Obj) -> Obj:
+        self.send({"id": request["id"], "more": True})
+        await self._following.setdefault(request["mark"], asyncio.Event()).wait()
+        del self._following[request["mark"]]
+        return await self._server.simulate(lambda world: following.captures(world, self._node_id, request))
 
     async def _sniff(self, request: Obj) -> Obj:
         """Counts the simulated node's overlay packets until the traffic stops or the requested time is up."""

@@ -82,6 +82,8 @@ class World:
         """Last address allocated on each swarm network; allocation continues after it."""
         self.sniffers: dict[str, list[Any]] = defaultdict(list)
         """Active ``backends.fake.probe.Sniffer`` objects, which count overlay packets, by host name."""
+        self.followed: dict[int, list[tuple[str, str, Obj]]] = {}
+        """Where the most recent followed packets were seen, by their mark (``backends.fake.following``)."""
         self.network_faults: list[NetworkFault] = []
         """Active network faults; see the ``network_faults`` module."""
         self.index = 48_000

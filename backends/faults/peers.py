@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import compress
 
 from backends import quoting
 from backends.faults.between import open_ports
@@ -19,6 +20,8 @@ _PARTS = {
     "bridge": "its containers there have no connectivity",
     "veth": "the container behind it has no connectivity",
 }
+#: Number of containers up to which a fix restores their entries one by one.
+_MAX_RESTORED = 6
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
@@ -66,8 +69,14 @@ def _interface_fault(view: NetworkState, network: Network, node_id: str, link: r
     held = view.nodes[node_id].held if node_id in view.nodes else ()
     cause = FaultCause.INTERFACE_TAKEN_OVER if link.up else FaultCause.INTERFACE_DOWN
     message = f"{link.name} of {network.name} on {name} is {state}: {effect}."
-    fix = _in_overlay(network, "ip link set", link.name, *(("master", "br0") if link.up else ("up",)))
+    fix = _in_overlay(network, command_line("ip link set", link.name, *(("master", "br0") if link.up else ("up",))))
     address = next((ip for _, ip, peer in held if peer == link.index), link.name) if link.kind == "veth" else ""
+    if link.kind == "vxlan" and not link.up:  # the kernel has flushed the entries of all other nodes
+        others = [(id, one) for (id, on), one in view.networks.items() if on == network.id and id != node_id]
+        remote = [(id, end.ipv4.partition("/")[0]) for id, one in others for end in one.endpoints if end.ipv4]
+        entries = [line for other, ip in remote for line in _entry_commands(view, network, other, ip)]
+        fix = _in_overlay(network, command_line("ip link set", link.name, "up"), *entries)
+        fix = fix if len(remote) <= _MAX_RESTORED else "systemctl restart docker"
     return node_fault(cause, name, message, fix, network=network.id, address=address)
 
 
@@ -107,9 +116,19 @@ def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evid
     return node_fault(FaultCause.NODE_ADDRESS, name, message, f"docker swarm leave; {join}", seen, evidence)
 
 
-def _in_overlay(network: Network, command: str, *args: str) -> str:
-    """Returns a ``command_line`` that runs in the namespace of an overlay network."""
-    return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) {command_line(command, *args)}"
+def _in_overlay(network: Network, *commands: str) -> str:
+    """Returns a shell command that runs ``commands`` in the namespace of an overlay network."""
+    command = commands[0] if len(commands) == 1 else command_line("sh -c", "; ".join(commands))
+    return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) {command}"
+
+
+def _entry_commands(view: NetworkState, network: Network, node_id: str, address: str) -> tuple[str, str]:
+    """Returns the commands that set the ARP and the VXLAN forwarding entry for a container on ``node_id``."""
+    mac = mac_address(view, network.id, node_id, address)
+    return (
+        command_line("ip neigh replace", address, "lladdr", mac, "dev", "vxlan0", "nud", "permanent"),
+        command_line("bridge fdb replace", mac, "dev", "vxlan0", "dst", view.address(node_id), "self", "permanent"),
+    )
 
 
 def mac_address(view: NetworkState, network_id: str, node_id: str, address: str) -> str:
@@ -134,7 +153,6 @@ def stale_entries(
     if actual_mac != expected_mac:
         cause, show = FaultCause.STALE_NEIGHBOUR, "ip neigh"
         message = f"{name} has {'the wrong' if actual_mac else 'no'} MAC address for {address}, a container on {other}."
-        fix = ("ip neigh replace", address, "lladdr", expected_mac, "dev", "vxlan0", "nud", "permanent")
         entry = f"its neighbour entry is {actual_mac or 'missing'}, the container has {expected_mac}"
     elif other_address and sent != other_address:
         cause, show = FaultCause.STALE_FORWARDING, "bridge fdb show dev vxlan0"
@@ -142,9 +160,10 @@ def stale_entries(
             f"{name} sends packets for {address} to {sent or 'no node'}, "
             f"but the container with that address is on {other} ({other_address})."
         )
-        fix = ("bridge fdb replace", expected_mac, "dev", "vxlan0", "dst", other_address, "self", "permanent")
         entry = f"the forwarding entry for {expected_mac} is {sent or 'missing'}"
     else:
         return
+    wrong = (actual_mac != expected_mac, bool(other_address) and sent != other_address)
+    fix = compress(_entry_commands(view, network, other_id, address), wrong)
     where, evidence, networks = FaultLocation(name, name, other), (entry, f"{show} in {file}"), frozenset({network.id})
     yield NetworkFault(cause, message, where, _in_overlay(network, *fix), name, evidence, networks, address)

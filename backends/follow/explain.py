@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from itertools import product
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.firewall.decide import Decision, Outcome, decide
-from backends.firewall.packet import Packet, Traversal
+from backends.firewall.decide import Decision, FirewallOutcome, decide
+from backends.firewall.packet import FirewallPacket, Traversal
 from backends.follow import links, routes, stack
 from backends.follow.collect import FollowedPacket
 from backends.follow.journey import PathLink, PathNamespace, PathStep
@@ -26,6 +26,8 @@ class PacketFate:
     """The last IP stack that the request got to."""
     address: str = ""
     """The request's destination there, after NAT."""
+    nodes: frozenset[str] = frozenset()
+    """The names of the nodes that the packet got to."""
     seen: tuple[str, ...] = ()
     """All sightings, in order."""
     fault: NetworkFault | None = None
@@ -52,13 +54,9 @@ def explain(followed: FollowedPacket) -> PacketFate:
         if last
         else f"it never left {journey.plan.client}"
     )
-    fate = PacketFate(
-        where,
-        request.transits[-1].namespace,
-        request.transits[-1].destination,
-        journey.summary(),
-        unread=_unread(followed),
-    )
+    end, nodes = request.transits[-1], frozenset(one.namespace.node for one in journey.request)
+    nodes |= {journey.plan.client.node}
+    fate = PacketFate(where, end.namespace, end.destination, nodes, journey.summary(), unread=_unread(followed))
     if (fault := next(filter(None, _culprits(followed, leg, delivered)), None)) is not None:
         further = tuple(one for one in _tunnel_rules(followed, leg) if one.fix_on != fault.fix_on)[:1]
         return replace(fate, fault=replace(fault, evidence=(*fault.evidence, where)), certain=True, further=further)
@@ -70,6 +68,17 @@ def explain(followed: FollowedPacket) -> PacketFate:
     fault = _place(followed, leg, where, fate.unread)
     left = fault.cause is FaultCause.NO_ANSWER and (leg.tunnel or leg.transits)[-1].departure is not None
     return replace(fate, fault=fault, left=left)
+
+
+def large_segments(followed: FollowedPacket, size: int) -> NetworkFault | None:
+    """Returns a rule on the path of a connection that works which stops its segments once they have ``size`` bytes."""
+    for transit in (*followed.request.transits, *(followed.reply.transits if followed.reply is not None else ())):
+        small = replace(transit, before=None)
+        large = replace(small, packet=replace(transit.packet, size=size))
+        now, then = small.decision(), large.decision()
+        if now and then and then.outcome is FirewallOutcome.BLOCKS is not now.outcome:
+            return _firewall(large, then)
+    return None
 
 
 def _tunnel_rules(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault]:
@@ -88,7 +97,7 @@ def _tunnel_rules(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault]:
                     else replace(packet, in_interface=link.details.name)
                 )
                 decision = _decide(followed, link.namespace, packet)
-                if decision is not None and decision.outcome is Outcome.BLOCKS:
+                if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
                     yield stack.firewall_fault(link.namespace, packet, decision, tunnel=True)
 
 
@@ -140,8 +149,9 @@ def _in_stack(followed: FollowedPacket, transit: Transit) -> Iterator[NetworkFau
         down = [one for one in own if any(routes.within(transit.destination, text) for text in one.details.addresses)]
         yield from links.broken(journey, down, 0)
     yield routes.unroutable(journey, transit)
+    yield routes.overlap(journey, transit)
     decision = transit.decision()
-    if decision is not None and decision.outcome is Outcome.BLOCKS:
+    if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
         yield routes.misrouted(journey, transit)
         yield _firewall(transit, decision)
     yield links.traffic_control(journey, _own_links(followed, transit), counted=True)
@@ -200,18 +210,18 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
         )
     for port, packet in _bridge_passes(followed, tail, segment):
         decision = _decide(followed, port.namespace, packet)
-        if decision is not None and decision.outcome is Outcome.BLOCKS:
+        if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
             yield stack.firewall_fault(port.namespace, packet, decision)
 
 
-def _decide(followed: FollowedPacket, namespace: PathNamespace, packet: Packet) -> Decision | None:
+def _decide(followed: FollowedPacket, namespace: PathNamespace, packet: FirewallPacket) -> Decision | None:
     rules = followed.rules.get(namespace)
     return decide(rules, packet, followed.before.get(namespace)) if rules is not None else None
 
 
 def _bridge_passes(
     followed: FollowedPacket, tail: Sequence[PathStep], segment: list[PathLink]
-) -> Iterator[tuple[PathStep, Packet]]:
+) -> Iterator[tuple[PathStep, FirewallPacket]]:
     """Yields the packet as a bridge got it, if it entered that bridge and did not come out of the right port."""
     for step in tail:
         ports = [one for one in segment if one.namespace == step.namespace and one.details.master and one != step.link]
@@ -223,7 +233,7 @@ def _bridge_passes(
 def _arp_filters(
     followed: FollowedPacket, transit: Transit, sender: PathLink, owner: PathLink | None
 ) -> Iterator[NetworkFault]:
-    """Yields the rules at either end that drop the ARP request or its reply; for IPv6, neighbour discovery is skipped."""
+    """Yields the rules at either end that drop the ARP request or its reply, or their IPv6 counterparts."""
     source, target = transit.routing.route.source if transit.routing is not None else "", transit.next_hop
     passes = [
         (sender, source, target, True),
@@ -231,14 +241,17 @@ def _arp_filters(
         (owner, target, source, True),
         (sender, target, source, False),
     ]
-    for link, start, end, outgoing in passes if ":" not in target else ():
+    for link, start, end, outgoing in passes:
         if link is None:
             continue
         name = link.details.name
-        packet = Packet(Traversal.OUTPUT if outgoing else Traversal.INPUT, "arp", start, end, is_reply=start == target)
+        packet = FirewallPacket(
+            Traversal.OUTPUT if outgoing else Traversal.INPUT, "arp", start, end, is_reply=start == target
+        )
         packet = replace(packet, out_interface=name) if outgoing else replace(packet, in_interface=name)
-        decision = _decide(followed, link.namespace, packet)
-        if decision is not None and decision.outcome is Outcome.BLOCKS:
+        sent = replace(packet, protocol="icmp") if ":" in target else packet
+        decision = _decide(followed, link.namespace, sent)
+        if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
             yield stack.firewall_fault(link.namespace, replace(packet, destination=target), decision)
 
 
@@ -255,8 +268,6 @@ def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) 
         return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", silent)
     if choice.route.gateway and journey.is_node_local(sender):
         return replace(routes.blame_choice(transit, choice, silent), fix=routes.default_route(journey, transit))
-    if journey.is_node_local(sender) and transit.destination not in journey.plan.servers and not transit.translated:
-        return routes.overlap(transit, choice.route)
     return None
 
 
@@ -275,17 +286,17 @@ def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | Non
         decision = last.decision()
         if (
             decision is not None
-            and decision.outcome is Outcome.MAY_BLOCK
+            and decision.outcome is FirewallOutcome.MAY_BLOCK
             and not (last.is_tunnel and last.arrival is None)
         ):
             yield _firewall(last, decision)
-        if decision is not None and decision.outcome is Outcome.ACCEPTS:
+        if decision is not None and decision.outcome is FirewallOutcome.ACCEPTS:
             yield links.traffic_control(journey, _own_links(followed, last), counted=False)
         return
     tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel]
     for port, packet in _bridge_passes(followed, tail, segment):
         decision = _decide(followed, port.namespace, packet)
-        if decision is not None and decision.outcome is Outcome.MAY_BLOCK:
+        if decision is not None and decision.outcome is FirewallOutcome.MAY_BLOCK:
             yield stack.firewall_fault(port.namespace, packet, decision)
         yield links.traffic_control(journey, [one for one in segment if one.namespace == port.namespace], counted=False)
     seen = [one.link for one in tail]
@@ -308,7 +319,7 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
     space, to, what, choice = last.namespace, last.destination, last.what, routes.choice_of(last)
     route = f"{space} uses {choice}" if choice is not None and choice.route is not None and not last.is_local else ""
     ends, refusal = _ends(followed, last), followed.journey.refusal
-    tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel] or [None]
+    tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel]
     if last.departure is None and last.routing is not None and last.routing.next_mac == "" and ends is not None:
         message = (
             f"Nothing responds to {space} at {last.next_hop}: its ARP requests on {ends[0].details.name} get no reply."
@@ -319,14 +330,20 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
             else ""
         )
         return NetworkFault(FaultCause.NO_ANSWER, message, evidence=tuple(filter(None, (route, hint))))
-    if (exit := tail[-1]) is None or exit.namespace.at or not exit.seen.outgoing or exit.link.details.master:
-        inside = exit.namespace if exit is not None else space
+    if (
+        (final := tail[-1] if tail else None) is None
+        or final.namespace.at
+        or not final.seen.outgoing
+        or final.link.details.master
+    ):
+        inside = final.namespace if final is not None else space
         checked = unread or "its links, routes and firewall rules let the packet pass"
         message = f"The {what} to {to} vanish {'in' if inside.at else 'on'} {inside}: {where}."
         return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked)
-    node, other = exit.namespace.node, _expected_node(followed, last)
+    node, other = final.namespace.node, _expected_node(followed, last)
     if refusal is not None and refusal.seen.role == "error" and not refusal.seen.outgoing:
-        message = f"The {what} leave {node}, but {refusal.seen.source} reports that {to} cannot be reached: {followed.journey.result}."
+        report = f"{refusal.seen.source} reports that {to} cannot be reached: {followed.journey.result}"
+        message = f"The {what} leave {node}, but {report}."
         return NetworkFault(FaultCause.NO_ROUTE, message, evidence=(where, route))
     if other:
         cause = FaultCause.VXLAN_BLOCKED if last.is_tunnel else FaultCause.PACKET_DROPPED
@@ -336,7 +353,7 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
         hint = "they are lost between the nodes: check the provider's firewall or security group, and the switches"
         return NetworkFault(cause, message, FaultLocation("", node, other), evidence=(hint, where, route))
     hint = "they are lost beyond this node: at the destination, or on a firewall or router on the way"
-    message = f"The {what} to {to} leave {node} on {exit.seen.interface}, and nothing comes back."
+    message = f"The {what} to {to} leave {node} on {final.seen.interface}, and nothing comes back."
     return NetworkFault(FaultCause.NO_ANSWER, message, evidence=(hint, route))
 
 
@@ -346,7 +363,7 @@ def _unread(followed: FollowedPacket) -> str:
         last = (leg.tunnel or leg.transits)[-1]
         if last.departure is None and not (leg is followed.reply and not leg.steps):
             decision = last.decision()
-            if decision is None or decision.outcome is not Outcome.ACCEPTS:
+            if decision is None or decision.outcome is not FirewallOutcome.ACCEPTS:
                 why = decision.note or decision.rule if decision is not None else "its rules could not be read"
                 return f"the firewall of {last.namespace} is not ruled out: {why}"
     return ""

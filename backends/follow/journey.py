@@ -67,8 +67,12 @@ class FollowPlan:
     node_addresses: Mapping[str, str] = field(default_factory=dict)
     data_port: int = 4789
     encrypted: bool = False
+    held: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """The addresses of all containers, by node ID."""
     attempts: int = 4
-    """How often the packet is sent if it gets a reply, to catch a loss that is not total."""
+    """How often the packet is sent if it gets a reply, to catch a loss that is not total. With 0 it is sent once, and
+    followed even then.
+    """
 
 
 class PathLink(NamedTuple):
@@ -173,7 +177,7 @@ class Journey:
         return not bridge.namespace.at and bridge.details.name.startswith(("docker", "br-"))
 
     def segment(self, sender: PathLink, receiver: PathLink | None) -> list[PathLink]:
-        """Returns the interfaces that a frame from ``sender`` to ``receiver`` has to cross, as far as they are known."""
+        """Returns the interfaces that a frame from ``sender`` to ``receiver`` has to cross, where known."""
 
         def side(end: PathLink | None) -> list[PathLink | None]:
             peer = self.peer(end) if end is not None else None

@@ -90,7 +90,7 @@ def traffic_control(journey: Journey, links: Iterable[PathLink], *, counted: boo
             if queue.interface != link.details.name or queue.kind in _DEFAULT_QDISCS:
                 continue
             if queue.drops > 0 if counted else queue.kind in _FILTER_QDISCS:
-                message = f"Traffic control on {link}{_role(journey, link).rstrip(',')} stops the packets: its {queue.kind} qdisc."
+                message = f"The {queue.kind} qdisc (tc) of {link}{_role(journey, link)} stops the packets."
                 where = queue.kind if queue.kind in _FILTER_QDISCS else "root"
                 fix = command_line("tc qdisc del dev", queue.interface, where)
                 count = (
@@ -139,7 +139,7 @@ def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> N
     if right is None or not right.details.master or len(used) != 1 or used[0] == right:
         return None
     name = used[0].details.name
-    message = f"The bridge of {right.namespace} sends frames for {owner.namespace.label} to {name}, not to {right.details.name}."
+    message = f"The bridge sends frames for {owner.namespace.label} to {name} instead of {right}."
     fix = command_line("bridge fdb del", owner.details.mac, "dev", name, "master")
     return fault_in(
         right.namespace, FaultCause.STALE_FORWARDING, message, fix, "its forwarding entry (bridge fdb) is wrong"

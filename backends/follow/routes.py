@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address, ip_interface, ip_network
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.firewall.packet import Packet
+from backends.firewall.packet import FirewallPacket
 from backends.follow.journey import Journey, PathNamespace
 from backends.follow.transits import Transit
 from backends.probe.packet_responses import PolicyRule, RoutingState, TableRoute
@@ -89,7 +89,7 @@ def _rule_text(rule: PolicyRule) -> str:
     return " ".join(filter(None, ("not" if rule.inverted else "", *words, rule.kind or f"lookup {rule.table}")))
 
 
-def choose(state: RoutingState, packet: Packet, destination: str, *, marked: bool = False) -> RouteChoice:
+def choose(state: RoutingState, packet: FirewallPacket, destination: str, *, marked: bool = False) -> RouteChoice:
     """Repeats the kernel's route lookup. With ``marked``, rules for any firewall mark match."""
     for rule in sorted(state.policy or _STANDARD_RULES, key=lambda one: one.priority):
         ports = ((rule.source_ports, packet.source_port), (rule.ports, packet.port))
@@ -132,7 +132,9 @@ def blame_choice(transit: Transit, choice: RouteChoice, *evidence: str) -> Netwo
     effect = (
         f"discards {to}" if choice.rejects or route is None else f"sends {to} via {route.gateway or route.interface}"
     )
-    message = f"{'In' if space.at else 'On'} {space}, {choice} {effect}."
+    message = (
+        f"{'In' if space.at else 'On'} {space}, {choice} {effect}{'' if choice.rejects else ', where they are lost'}."
+    )
     return fault_in(space, FaultCause.NO_ROUTE, message, choice.removal, *evidence)
 
 
@@ -141,9 +143,9 @@ def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
     state, choice, space = transit.routing, choice_of(transit), transit.namespace
     if state is None or choice is None:
         return None
-    if transit.arrival is not None and transit.destination not in transit.packet.local_addresses:
-        if off := _forwarding_off(journey, transit):
-            return off
+    is_forwarded = transit.arrival is not None and transit.destination not in transit.packet.local_addresses
+    if is_forwarded and not state.route.local and (off := _forwarding_off(journey, transit)):
+        return off
     if not state.route.problem:
         return None
     lookup = f"ip route get {transit.destination}: {state.route.problem}"
@@ -199,7 +201,7 @@ def _source_refused(journey: Journey, transit: Transit, state: RoutingState) -> 
     mode = max(settings.get(name, 0), settings.get("ipv4/conf/all/rp_filter", 0))
     if not mode or back.interface == packet.in_interface:
         return None
-    returning = Packet(packet.traversal, packet.protocol, transit.destination, packet.source)
+    returning = FirewallPacket(packet.traversal, packet.protocol, transit.destination, packet.source)
     choice = choose(state, returning, packet.source)
     leads = f"leads via {back.interface}" if back.interface else "is missing"
     message = (
@@ -226,8 +228,6 @@ def misrouted(journey: Journey, transit: Transit) -> NetworkFault | None:
         own = next((text for text in link.details.addresses if text.partition("/")[0] == to), "")
         fix = command_line("ip address del", own, "dev", route.interface) if own else ""
         return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, fix)
-    if route.connected and home != space.node_id and journey.is_node_local(link) and not transit.packet.is_reply:
-        return overlap(transit, route)
     if not choice.is_special:
         return None
     direct = [one for one in state.routes if one.connected and one.table == _MAIN and within(to, one.to)]
@@ -238,9 +238,18 @@ def misrouted(journey: Journey, transit: Transit) -> NetworkFault | None:
     return None
 
 
-def overlap(transit: Transit, route: TableRoute) -> NetworkFault:
+def overlap(journey: Journey, transit: Transit) -> NetworkFault | None:
+    """Returns a fault if the packet is routed into a bridge network in which no container has its destination."""
+    choice, space, to = choice_of(transit), transit.namespace, transit.destination
+    route = choice.route if choice is not None else None
+    if route is None or not route.connected or route.kind or transit.translated is not None:
+        return None
+    is_here = to in journey.plan.held.get(space.node_id, (to,)) or journey.plan.servers.get(to) == space.node_id
+    link = journey.link(space, route.interface)
+    if is_here or not journey.is_node_local(link) or (transit.routing is not None and transit.routing.next_mac):
+        return None
     message = (
-        f"{transit.destination} is in {route.to}, the subnet of {route.interface} on {transit.namespace}, "
+        f"{to} is in {route.to}, the subnet of {route.interface} on {space}, "
         f"where no container has it: {transit.what} to it never leave the node."
     )
     hint = "if it is another machine's address, give that Docker network a different subnet"

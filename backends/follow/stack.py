@@ -7,7 +7,7 @@ from ipaddress import ip_address, ip_network
 
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.firewall.decide import Decision
-from backends.firewall.packet import Packet
+from backends.firewall.packet import FirewallPacket
 from backends.follow.journey import Journey, PathNamespace
 from backends.follow.routes import fault_in, setting_name, sysctl, within
 from backends.follow.transits import Transit
@@ -16,7 +16,7 @@ from backends.state.wording import plural
 
 
 def firewall_fault(
-    namespace: PathNamespace, packet: Packet, decision: Decision, *, tunnel: bool = False
+    namespace: PathNamespace, packet: FirewallPacket, decision: Decision, *, tunnel: bool = False
 ) -> NetworkFault:
     port = packet.source_port if packet.is_reply else packet.port
     if tunnel:
@@ -28,10 +28,10 @@ def firewall_fault(
             if packet.is_reply
             else f"traffic to {service} of {packet.destination}"
         )
+    elif packet.protocol == "arp":
+        traffic = f"{'neighbour discovery (ICMPv6)' if ':' in packet.destination else 'ARP'} for {packet.destination}"
     else:
-        traffic = (
-            f"{'ARP requests for' if packet.protocol == 'arp' else f'{packet.size}-byte pings to'} {packet.destination}"
-        )
+        traffic = f"{packet.size}-byte pings to {packet.destination}"
     tool = f" ({decision.owner})" if decision.owner else ""
     message = f"The firewall {'in' if namespace.at else 'on'} {namespace}{tool} {decision.action or 'drops'} {traffic}."
     count = f"it matched {plural(decision.packets, 'packet')} during the test" if decision.packets else ""
@@ -48,9 +48,11 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
         address, port = transit.translated
         relays = {one for other in journey.captures if other.is_balancer for one in journey.addresses(other)}
         is_expected = address in {packet.destination, *plan.servers, *relays} and port in {packet.port, *plan.ports}
-        # Without a known server, a rule of Docker's leads to a container that publishes the port.
-        if not is_expected and rule is not None and (plan.servers or rule.owner != "Docker"):
-            message = f"A NAT rule {'in' if space.at else 'on'} {space} redirects port {packet.port} of {packet.destination} to port {port} of {address}."
+        # Docker's own rule is right as long as a container has the address.
+        is_alive = address in plan.held.get(space.node_id, ()) or bool(space.at)
+        if not is_expected and rule is not None and not (rule.owner == "Docker" and is_alive):
+            change = f"port {packet.port} of {packet.destination} to port {port} of {address}"
+            message = f"A NAT rule {'in' if space.at else 'on'} {space} redirects {change}."
             cause = FaultCause.STALE_PORT_RULE if rule.owner == "Docker" else FaultCause.FIREWALL
             return fault_in(space, cause, message, fix, text, rule.note)
     sent = transit.departure.seen.source if transit.departure is not None and not transit.is_tunnel else ""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from backends.firewall.decide import Decision, decide
-from backends.firewall.packet import Packet, Traversal
+from backends.firewall.packet import FirewallPacket, Traversal
 from backends.follow.journey import Journey, PathLink, PathNamespace, PathStep
 from backends.probe.packet_responses import PacketSighting, RoutingState
 from backends.probe.responses import Rules
@@ -20,7 +20,7 @@ class Transit:
     """One pass through an IP stack. Without ``arrival`` the packet starts here; without ``departure`` it ends here."""
 
     namespace: PathNamespace
-    packet: Packet
+    packet: FirewallPacket
     arrival: PathStep | None = None
     departure: PathStep | None = None
     is_tunnel: bool = False
@@ -82,7 +82,9 @@ def request_leg(journey: Journey) -> Leg:
     plan = journey.plan
     first = journey.request[0].seen if journey.request else None
     ports = (0, 0) if plan.protocol == "icmp" else (journey.mark, plan.port)
-    packet = Packet(Traversal.OUTPUT, plan.protocol, first.source if first else "", plan.destination, *ports, plan.size)
+    packet = FirewallPacket(
+        Traversal.OUTPUT, plan.protocol, first.source if first else "", plan.destination, *ports, plan.size
+    )
     return _leg(journey, journey.request, Transit(plan.client, packet))
 
 
@@ -91,15 +93,17 @@ def reply_leg(journey: Journey, request: Leg) -> Leg | None:
     last = request.transits[-1]
     if last.arrival is not None and last.departure is None and last.destination in journey.addresses(last.namespace):
         sent = last.packet
-        packet = Packet(Traversal.OUTPUT, sent.protocol, last.destination, sent.source, sent.port, sent.source_port)
+        packet = FirewallPacket(
+            Traversal.OUTPUT, sent.protocol, last.destination, sent.source, sent.port, sent.source_port
+        )
         leg = _leg(journey, journey.reply, Transit(last.namespace, replace(packet, size=sent.size, is_reply=True)))
     else:
         leg = _leg(journey, journey.reply, None)
     # A reply goes back to the address that the request had when it entered the namespace.
     senders = {one.namespace: one.packet for one in request.transits if one.arrival and one.departure}
     transits = [
-        replace(one, translated=(sent.source, sent.source_port))
-        if one.translated is None and (sent := senders.get(one.namespace)) and sent.source != one.packet.destination
+        replace(one, translated=(came.source, came.source_port))
+        if one.translated is None and (came := senders.get(one.namespace)) and came.source != one.packet.destination
         else one
         for one in leg.transits
     ]
@@ -120,7 +124,7 @@ def _leg(journey: Journey, steps: tuple[PathStep, ...], origin: Transit | None) 
     if devices and far != here and all(one.seen.outgoing for one in devices):
         outer = [one for one in tail if one.seen.tunnel]
         ends = [journey.plan.node_addresses.get(id, "") for id in (here, far)]
-        packet = Packet(Traversal.OUTPUT, "udp", ends[0], ends[1], 0, journey.plan.data_port, is_one_way=True)
+        packet = FirewallPacket(Traversal.OUTPUT, "udp", ends[0], ends[1], 0, journey.plan.data_port, is_one_way=True)
         packet = _packet(journey, outer[0].seen, Traversal.OUTPUT) if outer else packet
         start = Transit(last.namespace.host, replace(packet, size=last.packet.size + _VXLAN_OVERHEAD), is_tunnel=True)
         if not journey.plan.encrypted and packet.destination and start.namespace in journey.captures:
@@ -165,16 +169,18 @@ def _arrived(journey: Journey, step: PathStep, port: PathLink | None) -> Transit
     return Transit(step.namespace, packet, step, is_tunnel=step.seen.tunnel is not None)
 
 
-def _packet(journey: Journey, seen: PacketSighting, traversal: Traversal) -> Packet:
+def _packet(journey: Journey, seen: PacketSighting, traversal: Traversal) -> FirewallPacket:
     if seen.tunnel is not None:
         source, destination, source_port = seen.tunnel
         size = seen.size + _VXLAN_OVERHEAD
-        return Packet(traversal, "udp", source, destination, source_port, journey.plan.data_port, size, is_one_way=True)
+        return FirewallPacket(
+            traversal, "udp", source, destination, source_port, journey.plan.data_port, size, is_one_way=True
+        )
     ends = (seen.source, seen.destination, seen.source_port, seen.port)
-    return Packet(traversal, seen.protocol, *ends, seen.size, is_reply=seen.role == "reply")
+    return FirewallPacket(traversal, seen.protocol, *ends, seen.size, is_reply=seen.role == "reply")
 
 
-def bridged(journey: Journey, port: PathStep, out_port: PathLink | None) -> Packet:
+def bridged(journey: Journey, port: PathStep, out_port: PathLink | None) -> FirewallPacket:
     """Returns the packet as a bridge's firewall rules see it, after it has entered through ``port``."""
     bridge, six = journey.bridge(port.link), ":" in port.seen.destination
     name = bridge.details.name if bridge is not None else ""

@@ -207,13 +207,13 @@ def send(request: "dict[str, Any]") -> "dict[str, Any]":
     """Sends the test packet with one mark after another, until it fails. Returns the fields of ``SentPacket``."""
     host, protocol, limit = request["destination"], request["protocol"], request["limit"]
     family, result = socket.AF_INET6 if ":" in host else socket.AF_INET, ""
-    for mark in range(request["mark"], request["mark"] + min(request["attempts"], MARKS)):
+    for mark in range(request["mark"], request["mark"] + min(request["attempts"] or 1, MARKS)):
         if protocol == "icmp":
-            result = sending.ping([host], request["size"], limit, 0, mark)[0]["result"]
+            result = sending.ping([host], request["size"], limit, 1, mark)[0]["result"]
         else:
             kind = socket.SOCK_DGRAM if protocol == "udp" else socket.SOCK_STREAM
             result = ports.connect_once(family, kind, (host, request["port"]), limit, mark)[0]
-        if result not in ("ok", "open", "Address already in use"):
+        if result not in ("ok", "open", "Address already in use") or not request["attempts"]:
             return {"mark": mark, "result": result}
     return {"mark": 0, "result": result}
 

@@ -1,4 +1,4 @@
-"""Responses of the network probe to the requests that follow one packet (``on_node.following``, ``on_node.routing``)."""
+"""Responses of the network probe to the requests that follow one packet."""
 
 from __future__ import annotations
 

@@ -32,6 +32,8 @@ _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
 )
 #: Round trip time in milliseconds above which a path is reported as slow.
 _SLOW = 100.0
+#: Wrong entries that a connection outlives for as long as the right ones are cached elsewhere.
+_OUTLIVED = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
 _BETWEEN_NODES = {
     FaultCause.VXLAN_BLOCKED,
     FaultCause.GOSSIP_BLOCKED,
@@ -60,7 +62,12 @@ def report(evidence: Evidence) -> TraceReport:
     name = f"{evidence.target.name}{port}{'/udp' if evidence.protocol == 'udp' else ''}"
     draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.access.values()))
     remarks = {one.message: one for traced in paths for one in traced.remarks if one != draft.fault}
-    return replace(draft, message=_summary(draft), impact=_impact(draft, evidence), remarks=tuple(remarks.values()))
+    return replace(
+        draft,
+        message=_summary(draft, evidence.target.address),
+        impact=_impact(draft, evidence),
+        remarks=tuple(remarks.values()),
+    )
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
@@ -75,8 +82,10 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
     aside = {path.NODE, path.GOSSIP} if pair.works or is_explained else set()
     if fate is not None and fate.certain:
         aside |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause is FaultCause.GOSSIP_BLOCKED}
+    if pair.works:
+        aside |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause in _OUTLIVED}
     root_fault = None if aside else path.unreachable_node_fault(pair)
-    hops, remarks = [], list(fate.further if fate is not None else ())
+    hops, remarks = list[TraceHop](), list(fate.further if fate is not None else ())
     for hop, fault in outcomes:
         if fault is not None and hop.name in aside:
             remarks.append(fault)
@@ -103,7 +112,7 @@ def _not_running(evidence: Evidence) -> TracedPath:
     return TracedPath(evidence.source.name, evidence.target.name, (hop,), fault)
 
 
-def _summary(draft: TraceReport) -> str:
+def _summary(draft: TraceReport, address: str) -> str:
     fault, first = draft.fault, draft.first
     if fault is not None:
         return fault.message
@@ -112,7 +121,7 @@ def _summary(draft: TraceReport) -> str:
         replicas = "" if sources < 2 else ", from both replicas" if sources == 2 else f", from all {sources} replicas"
         slow = max((hop.ms for one in draft.paths for hop in one.hops if hop.name == path.VXLAN), default=0.0)
         delay = f", slowly: a round trip takes {slow:.0f} ms" if slow > _SLOW else ""
-        return f"{draft.source} reaches {draft.target}{replicas}{delay}."
+        return f"{draft.source} reaches {draft.target}{f' at {address}' if address else ''}{replicas}{delay}."
     untested = [hop.name for hop in first.hops if hop.result is HopResult.UNKNOWN]
     return f"Cannot determine whether {draft.source} reaches {draft.target}: {listing(untested)} could not be tested."
 

@@ -6,9 +6,10 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from backends.access.names import is_address
+from backends.faults.fault import NetworkFault
 from backends.faults.view import NetworkState
 from backends.follow.explain import PacketFate
-from backends.model import Service
+from backends.model import Network, Service
 from backends.probe import responses
 from backends.swarm_ports import GOSSIP_TCP, PortCheck
 from backends.trace.ends import TraceEnd, TraceEndpoint
@@ -58,6 +59,8 @@ class Evidence:
     """What became of followed packets, by (name of the sender, address, port). A ping's port is minus its size."""
     sizes: dict[tuple[str, str], list[SizeTest]] = field(default_factory=dict)
     """The tests of full-size packets for each connection, by (name of the source, address)."""
+    length_rules: dict[tuple[str, str], NetworkFault] = field(default_factory=dict)
+    """A firewall rule that stops only a connection's large TCP segments, by the same key."""
     tracked: dict[str, tuple[tuple[str, str, str], ...]] = field(default_factory=dict)
     """``TrackedFlows`` to a published UDP port, by node ID."""
     port_checks: dict[PortCheck, str] = field(default_factory=dict)
@@ -82,13 +85,25 @@ class Evidence:
         return self.pinged.get((endpoint.name, address, size))
 
     def addresses(self, source: TraceEndpoint, target: TraceEndpoint) -> list[str]:
-        """Returns the addresses of ``target`` itself that ``source`` should test, as opposed to virtual IPs."""
+        """Returns the address of ``target`` itself that ``source`` tests, if there is one. It is not a virtual IP."""
         typed, service = self.target.address, self.target.service
         if typed and typed not in virtual(service, [one.network_id for one in service.virtual_ips] if service else ()):
             return [typed]
         if self.target.is_node:
             return list(filter(None, [self.view.address(target.node_id)]))
-        return [target.addresses[id] for id in common(source, target)]
+        return [target.addresses[one.id] for one in self.shared(source, target)[:1]]
+
+    def shared(self, source: TraceEndpoint, target: TraceEndpoint) -> list[Network]:
+        """Returns the networks that both are on, except ingress. One on which the target's name resolves is first."""
+        answers = (self.lookups.get((source.name, name)) for name in names_of(self.target))
+        resolved = {address for one in answers if one is not None for address in one.addresses}
+
+        def resolves_elsewhere(network: Network) -> bool:
+            own = [one.addresses.get(network.id) for one in self.target.endpoints]
+            return resolved.isdisjoint((*own, *virtual(self.target.service, [network.id])))
+
+        networks = map(self.view.snapshot.networks.get, common(source, target))
+        return sorted((one for one in networks if one is not None and not one.ingress), key=resolves_elsewhere)
 
     @property
     def ingress(self) -> str:

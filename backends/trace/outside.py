@@ -232,13 +232,15 @@ def _balancer(pair: Pair) -> HopOutcome:
 def _port(pair: Pair) -> HopOutcome:
     """Checks the connection to the node, and the mesh's connection to each task: a client gets any of them."""
     hop, fault = target.check_port(pair)
-    for backend in pair.evidence.mesh_backends() if pair.b is not None and hop.result is not HopResult.FAIL else ():
+    if pair.b is None or hop.result is HopResult.FAIL:
+        return hop, fault
+    for backend in pair.evidence.mesh_backends():
         fate = pair.evidence.fates.get((mesh_of(pair.b).name, backend.addresses[pair.evidence.ingress], pair.port))
         if fate is not None and not fate.left and (lost := pair.lost(fate)) is not None:
             return failed(
                 PORT, lost, f"the routing mesh on {_target_node(pair)} cannot reach {backend.name}", *fate.seen
             )
-    if fault is None and (stale := _stale_flow(pair)) is not None:
+    if (stale := _stale_flow(pair)) is not None:
         return failed(PORT, stale)
     return hop, fault
 
@@ -255,7 +257,7 @@ def _stale_flow(pair: Pair) -> NetworkFault | None:
         is_stale = server not in live if server != destination else bool(pair.evidence.mesh_backends())
         if source in clients and destination == pair.address and is_stale:
             name = _target_node(pair)
-            message = f"A conntrack entry on {name} keeps sending an old UDP flow from {source} to {server}, where no task is."
+            message = f"A conntrack entry on {name} still sends a UDP flow from {source} to {server}, where no task is."
             fix, hint = (
                 command_line("conntrack -D -p udp --dport", pair.port),
                 "new flows work; a client that keeps its source port does not",
@@ -280,10 +282,12 @@ def _listener(pair: Pair) -> HopOutcome:
         return (
             outcomes[0] if outcomes and outcomes[0][0].result is HopResult.PASS else passed(target.LISTENER, "responds")
         )
-    if fate is None or not fate.delivered or (pair.evidence.protocol, _connect_result(pair)) == ("udp", "timed out"):
-        if _connect_result(pair) != "refused" or (fate is not None and fate.fault is not None):
-            return outcomes[0] if outcomes else unknown(target.LISTENER, "no connection reached it")
-    if _connect_result(pair) != "refused":
+    result = _connect_result(pair)
+    is_refused = result == "refused" and (fate is None or fate.fault is None)
+    is_ignored = fate is not None and fate.delivered and pair.evidence.protocol == "tcp"
+    if not is_refused and not is_ignored:
+        return outcomes[0] if outcomes else unknown(target.LISTENER, "no connection reached it")
+    if not is_refused:
         message = f"The process behind port {pair.port} on {node} is not accepting connections: its queue is full."
         return pair.fail(target.LISTENER, FaultCause.PROCESS_FROZEN, message, node=node)
     if backends and fate is not None and fate.delivered and not fate.ended.at and ":" not in pair.address:

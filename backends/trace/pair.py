@@ -15,7 +15,7 @@ from backends.follow.journey import PathNamespace
 from backends.model import Network, Snapshot
 from backends.probe import responses
 from backends.trace.ends import TraceEnd, TraceEndpoint
-from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, common, names_of, virtual
+from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, virtual
 from backends.trace.report import HopResult, TraceHop
 
 #: Result of checking a hop: the hop, and its fault if it failed.
@@ -66,15 +66,7 @@ class Pair:
         """
         if self.b is None:
             return tuple(one for one in self.target.networks if one.id in self.a.addresses)
-        shared = [one for id in common(self.a, self.b) if (one := self.snapshot.networks.get(id)) and not one.ingress]
-        return tuple(sorted(shared, key=self._name_resolves_elsewhere))
-
-    def _name_resolves_elsewhere(self, network: Network) -> bool:
-        """Sort key that puts a network first if DNS resolved the destination's name to an address on it."""
-        own = {one.addresses.get(network.id) for one in self.target.endpoints}
-        own.update(virtual(self.target.service, [network.id]))
-        named = (self.evidence.lookups.get((self.a.name, name)) for name in names_of(self.target))
-        return not any(one is not None and own.intersection(one.addresses) for one in named)
+        return tuple(self.evidence.shared(self.a, self.b))
 
     @property
     def address(self) -> str:
@@ -85,12 +77,7 @@ class Pair:
         if self.target.host:
             answer = self.evidence.lookups.get((self.a.name, self.target.host))
             return answer.addresses[0] if answer is not None and answer.addresses else self.target.host
-        if self.b is None:
-            return ""
-        tested, shared = self.evidence.addresses(self.a, self.b), [self.b.addresses[one.id] for one in self.networks]
-        if self.target.address in tested or self.target.is_node:
-            return tested[0] if tested else ""
-        return shared[0] if shared else ""
+        return "".join(self.evidence.addresses(self.a, self.b)) if self.b is not None else ""
 
     @property
     def virtual(self) -> tuple[str, ...]:
@@ -158,15 +145,11 @@ class Pair:
             return None
         fault = replace(fate.fault, where=self.where(fate.fault.where.node))
         for known in self.passive_faults:
-            at_fault = known.where.node == fault.where.node and fault.cause in _SYMPTOMS.get(known.cause, ())
             if known.cause in _ENTRIES and (not fate.certain or fault.cause in _ENTRIES):
-                at_fault = known.address in (self.address, *self.a.addresses.values(), *self._backend_addresses)
-                at_fault = at_fault and (
-                    not known.where.node
-                    or any(known.where.node in line for line in fate.seen)
-                    or known.where.node == self.node(self.a)
-                )
-            if at_fault:
+                ends = (self.address, *self.a.addresses.values(), *self._backend_addresses)
+                if known.address in ends and known.where.node in ("", *fate.nodes):
+                    return known
+            elif known.where.node == fault.where.node and fault.cause in _SYMPTOMS.get(known.cause, ()):
                 return known
         return fault
 

@@ -43,14 +43,16 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     if call is None:
         return unknown(VIRTUAL, "could not be tested")
     targets = "the service's tasks" if pair.target.is_replica else plural(len(pair.target.endpoints), "running task")
-    if call.result == "open":
+    is_silent_udp = (pair.evidence.protocol, call.result) == ("udp", "timed out")
+    if call.result == "open" or (is_silent_udp and fate is not None and fate.delivered and not fate.ended.is_balancer):
         return passed(VIRTUAL, f"{address} forwards to {targets}", ms=call.ms)
     direct = [
         one.result
         for (name, host, port), one in pair.evidence.connected.items()
         if name == pair.a.name and port == pair.port and host not in (*pair.virtual, LOOPBACK)
     ]
-    if not direct or set(direct) != {"open"}:
+    delivered = is_silent_udp and fate is not None and pair.fate is not None and pair.fate.delivered
+    if set(direct) != {"open"} and not delivered:
         return unknown(VIRTUAL, f"{address}: {call.result}; its tasks: {listing(sorted(set(direct))) or 'not tested'}")
     node = pair.node(pair.a)
     if fate is not None and (fault := pair.lost(fate)) is not None and (fate.certain or not fate.ended.is_balancer):
@@ -136,7 +138,7 @@ def check_gossip(pair: Pair) -> HopOutcome:
         return unknown(GOSSIP, "the target is not running")
     if not pair.cross_node:
         return passed(GOSSIP, "not needed: same node")
-    if not any(one.driver == "overlay" for one in pair.networks):
+    if not any(one.driver == "overlay" for one in pair.networks[:1]):
         return passed(GOSSIP, "not needed: no shared overlay network")
     if known := pair.known_fault(FaultCause.GOSSIP_BLOCKED):
         return failed(GOSSIP, known)
@@ -167,7 +169,7 @@ def check_vxlan(pair: Pair) -> HopOutcome:
     if ping is None:
         return unknown(VXLAN, "the test could not be run from the source")
     stale = _stale(pair)
-    if ping.result == "ok" and stale is not None:
+    if ping.result == "ok" and stale is not None and (pair.works or pair.fate is None):
         return failed(VXLAN, stale, f"{pair.address} responds, but not reliably")
     if ping.result == "ok" and ping.lost > ping.sent * _MAX_LOSS and ping.sent > _MIN_SAMPLES:
         return failed(VXLAN, _packet_loss_fault(pair, ping), f"{pair.address}: {ping.lost} of {ping.sent} packets lost")
@@ -176,15 +178,19 @@ def check_vxlan(pair: Pair) -> HopOutcome:
         return passed(
             VXLAN, f"{pair.address} responds to small packets{lost}" if pair.cross_node else "same node", ms=ping.ms
         )
-    if not pair.cross_node or not any(one.driver == "overlay" for one in pair.networks):
+    if not pair.cross_node or not any(one.driver == "overlay" for one in pair.networks[:1]):
         return passed(VXLAN, "not needed: no overlay between nodes")
     call, fate = pair.connection, pair.fate
     if pair.works or (
         fate is not None and fate.fault is None and (fate.delivered or (call and call.result == "refused"))
     ):
         return passed(VXLAN, f"{pair.address} does not respond to ping, but other packets arrive")
-    fault = pair.lost(fate) or stale or pair.overlay_interface_fault(pair.address)
-    if any(one.encrypted for one in pair.networks) and not (fate is not None and fate.certain) and not stale:
+    fault, down = pair.lost(fate), pair.overlay_interface_fault(pair.address)
+    if fault is None or (
+        down is not None and (down.cause, down.where.node) == (fault.cause, fault.where.node) and not down.address
+    ):
+        fault = down or stale  # its fix also restores the entries that a VXLAN device loses
+    if any(one.encrypted for one in pair.networks[:1]) and not (fate is not None and fate.certain) and not stale:
         fault = _encryption_fault(pair) or fault
     if fault is None:
         return unknown(VXLAN, f"{pair.address}: {ping.result}")
@@ -275,6 +281,10 @@ def check_size(pair: Pair) -> HopOutcome:
     for test in tests:
         if size := lost_size(evidence, test):
             return _size_outcome(pair, test, size)
+    if rule := evidence.length_rules.get((pair.a.name, pair.address)):
+        message = f"Large TCP segments between {pair.a.name} and {pair.to} are dropped: connections open, then hang."
+        fault = replace(rule, cause=FaultCause.MTU, message=message, evidence=(rule.message, *rule.evidence))
+        return failed(SIZE, fault, "pings arrive, but a firewall rule matches the length of TCP segments")
     pings = [evidence.ping(one.sender, one.address, one.size) for one in tests]
     if not pings or any(one is None or one.result not in ("ok", "too big") for one in pings):
         return unknown(SIZE, "not tested: no reply to small pings")

@@ -14,8 +14,8 @@ from backends.trace.destination import Destination, DestinationFinder, end_for
 from backends.trace.ends import TraceEnd, TraceEndpoint, end_of, published
 from backends.trace.evaluate import report
 from backends.trace.evidence import MAX_REPLICAS
-from backends.trace.tester import Tester
 from backends.trace.report import TracedPath, TraceReport, TraceVerdict
+from backends.trace.tester import Tester
 
 _WORST_FIRST = (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN, TraceVerdict.REACHED)
 

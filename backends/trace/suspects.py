@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import islice
 
 from backends.faults.view import balancer_of
 from backends.follow.journey import FollowPlan, PathNamespace
+from backends.probe.responses import Rules
 from backends.state.relations import relations
 from backends.trace.ends import TraceEndpoint
 from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, SizeTest, common, mesh_of
@@ -27,6 +29,8 @@ class SuspectPath:
     address: str
     port: int
     receiver: TraceEndpoint | None = None
+    succeeds: bool = False
+    """True to record the path of a connection that works."""
 
 
 def _connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, TraceEndpoint | None]]:
@@ -53,7 +57,7 @@ def failing_paths(evidence: Evidence) -> list[SuspectPath]:
     """Returns a few of the connections that got no reply, each between a different pair of nodes."""
     chosen: dict[tuple[str, str], SuspectPath] = {}
     for a, address, b in (*_connections(evidence), *_mesh_connections(evidence)):
-        if b is None and any(one.sender == a for one in chosen.values()):
+        if b is None and evidence.protocol == "tcp" and any(one.sender == a for one in chosen.values()):
             continue  # a virtual IP fails with its tasks
         for port in evidence.ports or (-SMALL,):
             call, ping = evidence.connected.get((a.name, address, port)), evidence.ping(a, address)
@@ -88,7 +92,7 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
     client = PathNamespace(a.node_id, a.id, view.name(a.node_id))
     call = evidence.connected.get((a.name, path.address, path.port))
     is_intermittent = path.port == -SMALL or (call is not None and call.result == "open")
-    shared = common(a, path.receiver) if path.receiver is not None else a.addresses
+    used = evidence.shared(a, path.receiver)[:1] if path.receiver is not None else overlays
     return FollowPlan(
         next((one for one in spaces if one == client), client),
         "icmp" if path.port < 0 else evidence.protocol,
@@ -100,8 +104,9 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
         frozenset(one.target for one in relations(view.snapshot).ports if one.port == path.port),
         {id: view.address(id) for id in view.snapshot.nodes},
         view.data_port,
-        any(one.encrypted for one in overlays if one.id in shared),
-        _LOSS_ATTEMPTS if is_intermittent else 4,
+        any(one.encrypted for one in used),
+        {id: frozenset(address for _, address, _ in view.nodes[id].held) for id in nodes},
+        0 if path.succeeds else _LOSS_ATTEMPTS if is_intermittent else 4,
     )
 
 
@@ -141,6 +146,19 @@ def size_tests(evidence: Evidence) -> dict[tuple[str, str], list[SizeTest]]:
         if ":" not in address and (servers[0].id or a.node_id != b.node_id):
             own.append(SizeTest(servers[0], evidence.view.address(a.node_id), client, size))
     return tests
+
+
+def length_filtered(evidence: Evidence, containers: Iterable[Rules]) -> list[SuspectPath]:
+    """Returns a TCP connection that works, if a firewall on its way may treat large segments differently.
+
+    Pings do not show that, and a trace sends no data.
+    """
+    rules = (*containers, *(one.firewall for one in evidence.view.nodes.values()))
+    if not any(" length " in text for one in rules for text in (one.nftables, *one.iptables.values())):
+        return []
+    calls = ((a, address, port, b) for a, address, b in _connections(evidence) for port in evidence.ports)
+    works = (one for one in calls if (call := evidence.connected.get((one[0].name, *one[1:3]))) and call.size)
+    return [SuspectPath(*one, succeeds=True) for one in islice(works, _MAX_FOLLOWED)]
 
 
 def lost_size(evidence: Evidence, test: SizeTest) -> int:

@@ -146,7 +146,8 @@ def check_port(pair: Pair) -> HopOutcome:
         why = (fate.unread or fate.where) if fate is not None else "its packet could not be followed"
         return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet", why)
     if pair.b is None and call.result == "refused":
-        message = f"{where} refuses connections: nothing listens there, or a firewall beyond {pair.node(pair.a)} rejects them."
+        firewall = f"a firewall beyond {pair.node(pair.a)}"
+        message = f"{where} refuses connections: nothing listens there, or {firewall} rejects them."
         return pair.fail(PORT, FaultCause.NOT_LISTENING, message)
     if call.result == "refused" or _frozen(pair) or (fate is not None and fate.delivered):
         return unknown(PORT, f"{where}: {call.result}; see 'listener' below", *seen)

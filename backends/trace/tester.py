@@ -18,7 +18,7 @@ from backends.cluster_api import Cluster
 from backends.doctor.measure import ports_between
 from backends.faults.view import NetworkState, read
 from backends.follow.collect import follow
-from backends.follow.explain import explain
+from backends.follow.explain import explain, large_segments
 from backends.probe import responses
 from backends.probe.packet_responses import TrackedFlows
 from backends.state.relations import relations
@@ -31,7 +31,6 @@ from backends.trace.evidence import (
     SMALL,
     Evidence,
     SizeTest,
-    common,
     mesh_of,
     names_of,
     virtual,
@@ -40,6 +39,8 @@ from backends.trace.evidence import (
 _Response = TypeVar("_Response", bound=msgspec.Struct)
 #: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
 _WATCH_SHORT, _WATCH_MEDIUM, _WATCH_LONG = 0.5, 0.8, 4.0
+#: Failed connections of a client that a few earlier traces may have caused.
+_OWN_FAILURES = 12
 #: Seconds that sniffing may take.
 _SNIFF_TIMEOUT = 5.0
 #: Seconds to wait for a connection. Many UDP services never reply, and a followed packet shows whether they got it.
@@ -104,7 +105,7 @@ class Tester:
         links = [one for one in (inside.interfaces if inside else ()) if one.kind in ("macvlan", "ipvlan")]
         own = [text.partition("/")[0] for one in links for text in one.addresses if not text.startswith("fe80")]
         local = min(own, key=lambda address: (":" in address) != six, default="")
-        addresses = {**endpoint.addresses, **(endpoint.ipv6 if six else {})}
+        addresses = {id: endpoint.ipv6.get(id, one) if six else one for id, one in endpoint.addresses.items()}
         return replace(endpoint, addresses={id: one or local for id, one in addresses.items() if one or local})
 
     def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:
@@ -180,7 +181,16 @@ class Tester:
             if (ping := found.ping(test.sender, test.address, test.size)) is not None and ping.mtu:
                 await self._ping(test.sender, [test.address], {ping.mtu}, limit=0.7)
 
-        await asyncio.gather(*map(send, tests.values()))
+        async def check_rules() -> None:
+            ends = [one for one in (*self._from[:2], *self._to[:2], *found.target.backends[:2]) if one.id and tests]
+            rules = await asyncio.gather(*(self._request(one, responses.Rules, "rules") for one in ends))
+            for path in suspects.length_filtered(found, rules):
+                key = path.sender.name, path.address, path.port
+                followed = await follow(self._inside, suspects.plan(found, path))
+                if followed is not None and (fault := large_segments(followed, found.connected[key].size)):
+                    found.length_rules[key[:2]] = fault
+
+        await asyncio.gather(check_rules(), *map(send, tests.values()))
         for test, size in [(one, size) for one in tests.values() if (size := suspects.lost_size(found, one))][:1]:
             await asyncio.gather(
                 self._ping(test.sender, [test.address], {one for one in _SIZES if one < size}),
@@ -221,7 +231,7 @@ class Tester:
         if target.host:
             named = self._found.lookups.get((endpoint.name, target.host))
             return [target.host] if is_address(target.host) else list(named.addresses if named is not None else ())
-        shared = [common(endpoint, one) for one in self._to if not target.is_node]
+        shared = [[n.id for n in self._found.shared(endpoint, one)[:1]] for one in self._to if not target.is_node]
         addresses = [address for networks in shared for address in virtual(target.service, networks)]
         if target.address:
             addresses = [target.address]
@@ -260,7 +270,7 @@ class Tester:
         sources = []
         for endpoint in self._from:
             inside = self._found.view.containers.get(endpoint.id, responses.ContainerNetState())
-            if inside.errors.get("AttemptFails", 0) >= (max(1, inside.seconds / 60) if each_minute else 1):
+            if inside.errors.get("AttemptFails", 0) >= (max(_OWN_FAILURES, inside.seconds / 60) if each_minute else 1):
                 sources.append(endpoint)
         return sources[:8]
 
@@ -347,7 +357,7 @@ class Tester:
         if failing is None:
             return
         a, b, address = failing
-        encrypted = any(one.encrypted for one in found.target.networks if one.id in common(a, b))
+        encrypted = any(one.encrypted for one in found.shared(a, b)[:1])
         ready = {node: asyncio.Event() for node in {a.node_id, b.node_id} - self._inaccessible if encrypted}
 
         async def sniff(node: str) -> None:

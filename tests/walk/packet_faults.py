@@ -15,11 +15,13 @@ id_of() { docker ps -q -f "name=^$1(\$|\.)" | head -n 1; }
 inside() { pid=$(docker inspect -f '{{.State.Pid}}' $(id_of $1)); shift; nsenter -t $pid -n "$@"; }
 overlay() { nsenter --net=$(ls /run/docker/netns/*-$(docker network inspect -f '{{.Id}}' back | cut -c-10)) "$@"; }
 veth() {
-  index=$(inside $1 ip -o link show $(inside $1 ip -o route show root 10.30.0.0/24 | cut -d' ' -f3 | grep . || echo eth0) | sed 's/.*@if\([0-9]*\):.*/\1/')
+  own=$(inside $1 ip -o route show root 10.30.0.0/24 | cut -d' ' -f3)
+  index=$(inside $1 ip -o link show ${own:-eth0} | sed 's/.*@if\([0-9]*\):.*/\1/')
   $2 ip -o link | sed -n "s/^$index: \([^@]*\)@.*/\1/p"
 }
-sink() { setsid "$@" python3 -c 'import socket, time
-s = socket.socket(2, 2); s.bind(("", 5000)); time.sleep(3600)' </dev/null >/dev/null 2>&1 & }
+sink() { setsid "$@" python3 -c 'import socket
+s = socket.socket(2, 2); s.bind(("", 5000))
+while True: s.recv(99)' </dev/null >/dev/null 2>&1 & }
 """
 
 _SERVICE = "docker service create -d --no-resolve-image --stop-grace-period=0s"
@@ -95,52 +97,146 @@ _NO_FRAGMENTATION_ERRORS = "OUTPUT -p icmp --icmp-type fragmentation-needed -j D
 
 FAULTS = {
     # Overlay
-    "server veth down": _setting(DB, W, "overlay ip link set $(veth db overlay) ", "down", "up", "interface-down", "db.1"),
-    "vxlan device down": _setting(DB, M, "overlay ip link set vxlan0 ", "down", "up", "interface-down", "vxlan0", fixed=False),
+    "server veth down": _setting(
+        DB, W, "overlay ip link set $(veth db overlay) ", "down", "up", "interface-down", "db.1"
+    ),
+    "vxlan device down": _setting(DB, M, "overlay ip link set vxlan0 ", "down", "up", "interface-down", "vxlan0"),
     "vxlan input": _rule(DB, W, f"filter INPUT {_VXLAN}", "vxlan-blocked", "INPUT"),
     "vxlan output": _rule(DB, M, f"filter OUTPUT {_VXLAN}", "vxlan-blocked", "OUTPUT"),
     "vxlan reply": _rule(DB, M, f"raw PREROUTING {_VXLAN}", "vxlan-blocked", "reply"),
     "vxlan legacy": _rule(DB, W, f"filter INPUT {_VXLAN}", "vxlan-blocked", "iptables-legacy", "iptables-legacy"),
     "vxlan nftables": _nft(DB, W, "inet", "input", "udp dport 4789 drop", "vxlan-blocked"),
-    "vxlan loss": _rule(DB, W, "filter INPUT -p udp --dport 4789 -m statistic --mode nth --every 4 --packet 0 -j DROP", "packet-loss"),
+    "vxlan loss": _rule(
+        DB, W, "filter INPUT -p udp --dport 4789 -m statistic --mode nth --every 4 --packet 0 -j DROP", "packet-loss"
+    ),
     "large vxlan": _rule(DB, M, "filter INPUT -p udp --dport 4789 -m length --length 1000:9000 -j DROP", "mtu"),
-    "underlay blackhole": _added(DB, M, "ip rule add ipproto udp dport 4789 blackhole pref 50", "no-route", "policy rule 50"),
+    "underlay blackhole": _added(
+        DB, M, "ip rule add ipproto udp dport 4789 blackhole pref 50", "no-route", "policy rule 50"
+    ),
     "overlay bridge filter": _nft(DB, W, "bridge", "forward", "tcp dport 80 drop", "firewall", "overlay"),
     "server rule": _rule(DB, W, "filter INPUT -p tcp --dport 80 -j REJECT", "firewall", "db.1", "inside db iptables"),
-    "server reply rule": _rule(DB, W, "filter OUTPUT -p tcp --sport 80 -j DROP", "firewall", "replies", "inside db iptables"),
+    "server reply rule": _rule(
+        DB, W, "filter OUTPUT -p tcp --sport 80 -j DROP", "firewall", "replies", "inside db iptables"
+    ),
     "server reply route": _added(DB, W, "inside db ip route add blackhole 10.30.0.0/25", "no-route", "blackhole"),
-    "client redirect": _rule(DB, M, "nat OUTPUT -p tcp --dport 80 -j REDIRECT --to-ports 15001", "firewall", "15001", "inside web iptables"),
-    "udp rule": _rule(UDP, W, "filter INPUT -p udp --dport 5000 -j DROP", "firewall", "UDP port 5000", "inside db iptables"),
+    "client redirect": _rule(
+        DB, M, "nat OUTPUT -p tcp --dport 80 -j REDIRECT --to-ports 15001", "firewall", "15001", "inside web iptables"
+    ),
+    "udp rule": _rule(
+        UDP, W, "filter INPUT -p udp --dport 5000 -j DROP", "firewall", "UDP port 5000", "inside db iptables"
+    ),
     # Bridge
     "bridge veth down": _setting(CACHE, M, "ip link set $(veth cache) ", "down", "up", "interface-down", "cache"),
     "bridge port disabled": _setting(CACHE, M, "bridge link set dev $(veth cache) state ", 0, 3, "bridge-port"),
-    "bridge ports isolated": _setting(CACHE, M, "for v in $(veth app) $(veth cache); do bridge link set dev $v isolated ", "on; done", "off; done", "bridge-port"),
-    "wrong neighbour": _added(CACHE, M, "inside app ip neigh flush all; inside app ip neigh add 172.30.0.20 lladdr 02:00:00:00:00:01 dev eth0", "stale-neighbour"),
-    "arp ignored": _setting(CACHE, M, "inside app ip neigh flush all; inside cache sysctl -w net.ipv4.conf.all.arp_ignore=", 8, 0, "kernel-setting"),
-    "qdisc": PacketFault(CACHE, M, "tc qdisc add dev $(veth cache) root pfifo limit 0", "tc qdisc del dev $(veth cache) root", "traffic-control"),
-    "ipv6 rule": _rule(SIX, M, "filter INPUT -p tcp --dport 80 -j DROP", "firewall", "ip6tables", "inside cache6 ip6tables"),
-    "ipv6 neighbour discovery": PacketFault(SIX, M, "inside cache6 ip6tables -I INPUT -p icmpv6 -j DROP; inside app6 ip neigh flush all", "inside cache6 ip6tables -F INPUT", "firewall", "neighbour"),
+    "bridge ports isolated": _setting(
+        CACHE,
+        M,
+        "for v in $(veth app) $(veth cache); do bridge link set dev $v isolated ",
+        "on; done",
+        "off; done",
+        "bridge-port",
+    ),
+    "wrong neighbour": _added(
+        CACHE,
+        M,
+        "inside app ip neigh flush all; inside app ip neigh add 172.30.0.20 lladdr 02:00:00:00:00:01 dev eth0",
+        "stale-neighbour",
+    ),
+    "arp ignored": _setting(
+        CACHE,
+        M,
+        "inside app ip neigh flush all; inside cache sysctl -w net.ipv4.conf.all.arp_ignore=",
+        8,
+        0,
+        "kernel-setting",
+    ),
+    "qdisc": PacketFault(
+        CACHE,
+        M,
+        "tc qdisc add dev $(veth cache) root pfifo limit 0",
+        "tc qdisc del dev $(veth cache) root",
+        "traffic-control",
+    ),
+    "ipv6 rule": _rule(
+        SIX, M, "filter INPUT -p tcp --dport 80 -j DROP", "firewall", "ip6tables", "inside cache6 ip6tables"
+    ),
+    "ipv6 neighbour discovery": PacketFault(
+        SIX,
+        M,
+        "inside cache6 ip6tables -I INPUT -p icmpv6 -j DROP; inside app6 ip neigh flush all",
+        "inside cache6 ip6tables -F INPUT",
+        "firewall",
+        "neighbour",
+    ),
     # Published ports
     "mesh forward": _rule(MESH, M, "mangle FORWARD -p tcp --dport 8080 -j DROP", "firewall", "FORWARD"),
     "mesh vxlan": _rule(MESH, W, f"filter INPUT {_VXLAN}", "vxlan-blocked"),
-    "mesh large responses": _rule(MESH, M, "filter INPUT -p udp --dport 4789 -m length --length 1000:9000 -j DROP", "mtu"),
-    "large tcp responses": _rule(HOST, M, "mangle FORWARD -p tcp --sport 80 -m length --length 1000:65535 -j DROP", "mtu"),
+    "mesh large responses": _rule(
+        MESH, M, "filter INPUT -p udp --dport 4789 -m length --length 1000:9000 -j DROP", "mtu"
+    ),
+    "large tcp responses": _rule(
+        HOST, M, "mangle FORWARD -p tcp --sport 80 -m length --length 1000:65535 -j DROP", "mtu"
+    ),
     "docker-user": _rule(HOST, M, "filter DOCKER-USER -p tcp -m conntrack --ctorigdstport 8081 -j DROP", "firewall"),
-    "foreign dnat": _rule(HOST, M, "nat PREROUTING -p tcp --dport 8081 -j DNAT --to 172.30.0.99:80", "firewall", "172.30.0.99"),
+    "foreign dnat": _rule(
+        HOST, M, "nat PREROUTING -p tcp --dport 8081 -j DNAT --to 172.30.0.99:80", "stale-port-rule", "172.30.0.99"
+    ),
     "forwarding off": _setting(HOST, M, "sysctl -w net.ipv4.conf.eth0.forwarding=", 0, 1, "forwarding-off"),
-    "no default route": PacketFault(HOST, M, "inside cache ip route del default", "inside cache ip route add default via 172.30.0.1", "no-route", "cache"),
-    "path mtu discovery": PacketFault(HOST, M, f"ip route add $W dev eth0 mtu lock 1300; iptables -I {_NO_FRAGMENTATION_ERRORS}", f"ip route del $W; iptables -D {_NO_FRAGMENTATION_ERRORS}; iptables -t mangle -F FORWARD; iptables -t mangle -F PREROUTING; iptables -t mangle -F POSTROUTING", "mtu"),
+    "no default route": PacketFault(
+        HOST,
+        M,
+        "inside cache ip route del default",
+        "inside cache ip route add default via 172.30.0.1",
+        "no-route",
+        "cache",
+    ),
+    "path mtu discovery": PacketFault(
+        HOST,
+        M,
+        f"ip route add $W dev eth0 mtu lock 1300; iptables -I {_NO_FRAGMENTATION_ERRORS}",
+        f"ip route del $W; iptables -D {_NO_FRAGMENTATION_ERRORS}; iptables -t mangle -F",
+        "mtu",
+    ),
     # A node's own address
     "node input": _nft(NODE, W, "inet", "input", "tcp dport 9100 reject", "firewall"),
     "node ingress": _nft(NODE, W, "netdev", "ingress device eth0", "tcp dport 9100 drop", "firewall"),
-    "node ipsec": PacketFault(NODE, W, "ip xfrm policy add src $M dst $W proto tcp dport 9100 dir in action block", "ip xfrm policy flush", "encryption"),
+    "node ipsec": PacketFault(
+        NODE,
+        W,
+        "ip xfrm policy add src $M dst $W proto tcp dport 9100 dir in action block",
+        "ip xfrm policy flush",
+        "encryption",
+    ),
     "ttl": _setting(NODE, M, "inside web sysctl -w net.ipv4.ip_default_ttl=", 1, 64, "kernel-setting"),
     # Outside and macvlan
-    "no masquerade": PacketFault(OUTSIDE, M, f"iptables -t nat -D {_MASQUERADE}", f"iptables -t nat -C {_MASQUERADE} || iptables -t nat -A {_MASQUERADE}", "docker-rules-lost"),
+    "no masquerade": PacketFault(
+        OUTSIDE,
+        M,
+        f"iptables -t nat -D {_MASQUERADE}",
+        f"iptables -t nat -C {_MASQUERADE} || iptables -t nat -A {_MASQUERADE}",
+        "docker-rules-lost",
+    ),
     "dead gateway": _added(OUTSIDE, M, "ip route add 192.0.2.10 via ${M%.*}.99", "no-route", ".99"),
-    "dead tunnel": PacketFault(OUTSIDE, M, "ip link add tun9 up type bridge; ip route add 192.0.2.10 dev tun9 table 9; ip rule add to 192.0.2.10 lookup 9 pref 20", "ip link del tun9; ip rule del pref 20", "no-route", "policy rule 20"),
-    "overlapping bridge": PacketFault(OUTSIDE, M, "docker network create --subnet 192.0.2.0/25 other", "docker network rm other", "subnet-overlap", fixed=False),
-    "outside firewall": _rule(OUTSIDE, OUT, "filter INPUT -p tcp --dport 80 -j DROP", "no-answer", "leave manager1", fixed=False),
+    "dead tunnel": PacketFault(
+        OUTSIDE,
+        M,
+        "ip link add tun9 up type bridge; ip route add 192.0.2.10 dev tun9 table 9; "
+        "ip rule add to 192.0.2.10 lookup 9 pref 20",
+        "ip link del tun9; ip rule del pref 20",
+        "no-route",
+        "policy rule 20",
+    ),
+    "overlapping bridge": PacketFault(
+        OUTSIDE,
+        M,
+        "docker network create --subnet 192.0.2.0/25 other",
+        "docker network rm other",
+        "subnet-overlap",
+        fixed=False,
+    ),
+    "outside firewall": _rule(
+        OUTSIDE, OUT, "filter INPUT -p tcp --dport 80 -j DROP", "no-answer", "leave manager1", fixed=False
+    ),
     "macvlan down": _setting(LAN, W, "inside printer ip link set eth0 ", "down", "up", "interface-down"),
     "macvlan rule": _rule(LAN, W, "filter INPUT -j DROP", "firewall", "printer", "inside printer iptables"),
 }

@@ -33,12 +33,16 @@ class Bench:
 
     def run(self, node, script, check=True):
         command = ["bash", "-ec" if check else "-c", FUNCTIONS + script]
-        done = subprocess.run(self.lab.nodes[node].enter(command, environment=self.values), capture_output=True, timeout=60)
+        done = subprocess.run(
+            self.lab.nodes[node].enter(command, environment=self.values), capture_output=True, timeout=60
+        )
         assert not check or done.returncode == 0, (script, done.stderr)
 
     def trace(self, ends):
         arguments = Template(ends).substitute(self.values).split()
-        command = self.lab.manager.enter([sys.executable, "-m", "tui.cli", "trace", "--json", *arguments], cwd=REPOSITORY)
+        command = self.lab.manager.enter(
+            [sys.executable, "-m", "tui.cli", "trace", "--json", *arguments], cwd=REPOSITORY
+        )
         done = subprocess.run(command, capture_output=True, timeout=120)
         assert done.stdout, done.stderr
         return json.loads(done.stdout)

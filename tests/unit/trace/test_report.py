@@ -142,9 +142,10 @@ def test_unreachable_advertise_address_is_found_on_either_end(wrong: str) -> Non
 
 
 @pytest.mark.parametrize(("result", "shown"), [("lost", "TCP 7946: timed out"), ("refused", "TCP 7946: refused")])
-def test_blocked_gossip_port_is_found_while_the_overlay_works(result: str, shown: str) -> None:
+def test_blocked_gossip_port_is_a_remark_while_the_overlay_works(result: str, shown: str) -> None:
     trace = report(replace(evidence_for("web", "db"), port_checks={("one", "two", "7946 tcp"): result}))
-    assert (cause(trace), trace.fault.evidence) == (FaultCause.GOSSIP_BLOCKED, (shown,))
+    assert (trace.verdict, cause(trace)) == (TraceVerdict.REACHED, None)
+    assert [(one.cause, one.evidence) for one in trace.remarks] == [(FaultCause.GOSSIP_BLOCKED, (shown,))]
 
 
 def test_default_bridge_has_no_dns() -> None:

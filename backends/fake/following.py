@@ -1,0 +1,112 @@
+"""Simulates following one packet: where it is seen on its way, and how each namespace routes it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from ipaddress import ip_interface
+
+from backends.fake.endpoints import FakeEndpoint
+from backends.fake.engine_json import Obj
+from backends.fake.kernel import Nic, interfaces_of, route_to
+from backends.fake.network_faults import delivery_stages, overlay_stages
+from backends.fake.probe import _Namespace as FakeNamespace
+from backends.fake.probe import handle_request
+from backends.fake.world import FakeHost, World
+
+#: A host's name, a namespace on it, and the fields of a ``PacketSighting``.
+_Sighting = tuple[str, str, Obj]
+
+
+def respond(world: World, node_id: str, request: Obj) -> Obj:
+    try:
+        return HANDLERS[request["do"]](FakeNamespace.find(world, world.machine_of(node_id), request["at"]), request)
+    except OSError as error:
+        return {"problem": str(error)}
+
+
+def captures(world: World, node_id: str, request: Obj) -> Obj:
+    """Returns what the namespaces of one node saw of the packet with the request's mark."""
+    host, results = world.machine_of(node_id), {}
+    seen = world.followed.get(request["mark"], [])
+    for at in request["namespaces"]:
+        with suppress(OSError):
+            links = [one.to_json() for one in FakeNamespace.find(world, host, at).interfaces]
+            if any(at == key[:10] for key in world.networks):
+                links = handle_request(world, node_id, {"do": "overlay", "at": at})["interfaces"]
+            own = [{**fields, "at": order} for order, (*place, fields) in enumerate(seen) if place == [host.name, at]]
+            results[at] = {"sightings": own, "links": links}
+    return {"namespaces": results}
+
+
+def _send(sender: FakeNamespace, request: Obj) -> Obj:
+    world, to, protocol, mark = sender.world, request["destination"], request["protocol"], request["mark"]
+    test = {"do": "connect", "to": [(to, request["port"])], "protocol": protocol}
+    if protocol == "icmp":
+        test = {"do": "ping", "to": [to], "sizes": [request["size"]]}
+    response = handle_request(world, sender.host.node_id, {**test, "at": request["at"], "limit": 0})
+    result = (response.get("connected") or response["pinged"])[0]["result"]
+    if result in ("ok", "open"):
+        return {"mark": 0, "result": result}
+    nic, receiver = sender.reach(to)
+    packet = {"role": "request", "protocol": protocol, "mark": mark, "ttl": 64, "size": request["size"]}
+    packet |= {"source": _ip(nic) if nic else "", "destination": to, "source_port": mark, "port": request["port"]}
+    seen = list(_path(sender, request["at"], nic, receiver, packet)) if nic is not None else []
+    if result == "refused" and seen:
+        seen.append((*seen[-1][:2], {**seen[-1][2], "role": "reset", "outgoing": True}))
+    world.followed = dict([*world.followed.items(), (mark, seen)][-32:])
+    return {"mark": mark, "result": result}
+
+
+def _ip(nic: Nic) -> str:
+    return nic.address.partition("/")[0]
+
+
+def _path(sender: FakeNamespace, at: str, nic: Nic, receiver: FakeEndpoint | None, packet: Obj) -> Iterator[_Sighting]:
+    """Yields the sightings of a packet that leaves through ``nic``, as far as it gets."""
+    world, here = sender.world, sender.host
+
+    def seen(host: FakeHost, namespace: str, interface: str, outgoing: bool, **more: object) -> _Sighting:
+        return host.name, namespace, {**packet, "interface": interface, "outgoing": outgoing, **more}
+
+    yield seen(here, at, nic.name, True)
+    if receiver is None:
+        return
+    there, network, to = receiver.host, world.networks.get(nic.network), packet["destination"]
+    if network is not None and network["Driver"] == "overlay":
+        overlay, tunnel = nic.network[:10], [here.address, there.address, 49152]
+        yield seen(here, overlay, "veth0", False)
+        if there is not here:
+            stages = overlay_stages(world, here, there, network, packet["size"])
+            yield from (seen(here, overlay, "vxlan0", True), seen(here, "", "eth0", True, tunnel=tunnel))
+            if stages:
+                yield seen(there, "", "eth0", False, tunnel=tunnel)
+            if "passed" not in stages:
+                return
+            yield seen(there, overlay, "vxlan0", False)
+        yield seen(there, overlay, "veth0", True)
+    elif there is not here and not delivery_stages(world, here, there, f"{packet['port']} {packet['protocol']}"):
+        return
+    for container in (*there.containers.values(), None):
+        for own in interfaces_of(world, there, container):
+            if _ip(own) == to and (container is None or container["HostConfig"]["NetworkMode"] != "host"):
+                yield seen(there, container["Id"] if container is not None else "", own.name, False)
+                return
+
+
+def _routing(namespace: FakeNamespace, request: Obj) -> Obj:
+    to, nics = request["destination"], [one for one in namespace.interfaces if one.address]
+    nic, gateway = route_to(nics, to)
+    route: Obj = {"to": to, "problem": "Network is unreachable"}
+    if nic is not None:
+        route = {"to": to, "interface": nic.name, "gateway": gateway, "source": _ip(nic), "local": nic.name == "lo"}
+    routes = [{"to": str(ip_interface(one.address).network), "interface": one.name, "connected": True} for one in nics]
+    routes += [{"to": "0.0.0.0/0", "interface": one.name, "gateway": one.gateway} for one in nics if one.gateway]
+    return {"route": route, "routes": [{"to": f"{to}/32", "kind": "local"}] if route.get("local") else routes}
+
+
+HANDLERS: dict[str, Callable[[FakeNamespace, Obj], Obj]] = {
+    "send": _send,
+    "routing": _routing,
+    "tracked": lambda namespace, request: {"flows": []},
+}
