@@ -25,7 +25,7 @@ from backends.trace.ends import TraceEnd, TraceEndpoint, end_of, published
 from backends.trace.names import NAME, answer_text
 from backends.trace.network import NETWORK
 from backends.trace.owners import AddressOwner, DnsName
-from backends.trace.pair import HopOutcome, failed, passed
+from backends.trace.pair import HopOutcome, failed, passed, unknown
 
 #: Seconds for a DNS query, for a first connection attempt, and for listing the nodes' interfaces.
 _LIMIT = 1.0
@@ -84,6 +84,9 @@ class DestinationFinder:
             return self._of_name(client, [self._best(visible)], visible)
         if self._ambiguity:
             raise LookupError(self._ambiguity)
+        if answer is None and (near := unresolved.nearest_name(self._snapshot, client, name)):
+            why = f"the DNS lookup could not be run from the source; a similar name is {near.name}"
+            return Destination(hops=(unknown(NAME, why),))
         outcome = answer and await unresolved.diagnose(self._cluster, self._snapshot, self._source, client, answer)
         return Destination(hops=(outcome,)) if outcome else Destination(TraceEnd(name, host=name))
 

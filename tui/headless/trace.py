@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Sequence
 from dataclasses import replace
 
+from backends.access.names import is_address
 from backends.api import Interest
-from backends.errors import BackendError, NotFound
+from backends.cluster_api import Cluster
+from backends.errors import BackendError, NotFound, TimedOut
 from backends.faults.fault import NetworkFault
-from backends.model import Kind, Snapshot
+from backends.model import Kind
 from backends.state.relations import relations
 from backends.trace.ends import TraceEndpoint
-from backends.trace.owners import owner_of
+from backends.trace.owners import named, owner_of
 from backends.trace.report import HopResult, TraceReport, TraceVerdict
 from tui.actions.network.trace_endpoints import KINDS, is_url, parse_endpoint, problem_with, run_trace
 from tui.details.objects import matches, name_of
@@ -18,13 +22,15 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import inaccessible_nodes
-from tui.headless.settle import ConnectedCluster, RequiredData, settle
+from tui.headless.settle import ConnectedCluster, RequiredData, Settled, settle, starts_links
 from tui.options import UsageError
 from tui.text.clean import clean
 
 CODES = {TraceVerdict.REACHED: 0, TraceVerdict.BLOCKED: 1, TraceVerdict.UNKNOWN: 3}
 _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}))
 _SWARM_WIDE = (Kind.SERVICE, Kind.TASK, Kind.NODE)
+#: Seconds to wait for the containers of other nodes, if the trace can do without them.
+_OPTIONAL_WAIT = 2.0
 _USAGE = "trace takes a source and a destination, or a URL: dnet-tui trace web db:5432"
 _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
@@ -41,14 +47,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if problem := _USAGE if any(map(is_url, first)) else problem_with(to):
         raise UsageError(problem)
     try:
-        result = await settle(cluster, _NEED, args.timeout)
-        if not all(matches(result.snapshot, name, _SWARM_WIDE) for name in first) or _needs_containers(
-            result.snapshot, to
-        ):
-            # Wait for other nodes only now: standalone containers appear only in their own node's list.
-            everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
-            cluster.watch(Interest(kinds=everywhere.kinds))
-            result = await settle(cluster, everywhere, args.timeout)
+        result = await _load(cluster, first, to, args.timeout)
         source = resolve_name(result.snapshot, first[0], KINDS, result.skipped) if first else None
         report = await run_trace(cluster, source, to)
     except (IndexError, KeyError):
@@ -70,15 +69,24 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return CODES[report.verdict]
 
 
-def _needs_containers(snapshot: Snapshot, to: str) -> bool:
-    """Returns whether the destination may be a standalone container, or be served by one."""
-    if isinstance(parsed := parse_endpoint(to), str):
-        return True  # a URL
-    name, port, protocol = parsed
-    if not name:
-        return not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports)
-    owner = owner_of(snapshot, name, TraceEndpoint("", ""))
-    return owner is None and not any(name_of(snapshot, key) == name for key in matches(snapshot, name, _SWARM_WIDE))
+async def _load(cluster: Cluster, sources: Sequence[str], to: str, limit: float) -> Settled:
+    """Loads the swarm's objects and, only if an end may be one, the standalone containers of every node."""
+    result, parsed = await settle(cluster, _NEED, limit), parse_endpoint(to)
+    snapshot, (name, port, protocol) = result.snapshot, ("", 0, "") if isinstance(parsed, str) else parsed
+    has_source = all(matches(snapshot, one, _SWARM_WIDE) for one in sources)
+    has_target = any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports)
+    if name:
+        is_named = any(name_of(snapshot, key) == name for key in matches(snapshot, name, _SWARM_WIDE))
+        has_target = is_named or owner_of(snapshot, name, TraceEndpoint("", "")) is not None
+    if has_source and has_target:
+        return result
+    everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
+    cluster.watch(Interest(kinds=everywhere.kinds))
+    if has_source and not starts_links(cluster) and (is_url(to) or is_address(name) or named(snapshot, name)):
+        # These can be traced without the containers, so an engine that hangs must not delay them for long.
+        with contextlib.suppress(TimedOut):
+            return await settle(cluster, everywhere, min(limit, _OPTIONAL_WAIT))
+    return await settle(cluster, everywhere, limit)
 
 
 def _print(report: TraceReport) -> None:
