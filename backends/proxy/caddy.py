@@ -1,0 +1,144 @@
+"""Derives the routes of one caddy-docker-proxy from labels."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from backends.faults.fault import FaultCause
+from backends.model import Snapshot
+from backends.proxy import checks
+from backends.proxy.model import Listeners, Proxy, Route, RouteEffect, RouteProblem, Workload, problem
+from backends.proxy.rules import Rule, combined
+from backends.proxy.settings import is_true
+from backends.state.wording import listing
+
+_NETWORK_LABEL = "caddy_ingress_network"
+_UPSTREAMS = re.compile(r'\{\{-?\s*upstreams((?:\s+"?\w+"?)*)\s*-?\}\}')
+_ADDRESS = re.compile(r"(?:(https?|h2c)://)?([\w.*-]*)(?::([0-9]{1,5}))?(/\S*)?")
+#: Directives whose first argument limits the requests that reach the directives inside them.
+_BLOCKS = ("handle", "handle_path", "route")
+#: Directives that can stand beside ``reverse_proxy`` without changing or refusing a request.
+_PASSIVE = ("reverse_proxy", "tls", "encode", "log", "header", "handle", "route")
+
+
+def caddy_routes(
+    snapshot: Snapshot, proxy: Proxy, workloads: Sequence[Workload], listeners: Listeners
+) -> Iterator[Route]:
+    prefix = re.compile(rf"{re.escape((proxy.settings or {}).get('label-prefix', 'caddy'))}(_\d+)?(\.|$)")
+    for owner in workloads:
+        labels = {key: value for key, value in owner.labels.items() if prefix.match(key)}
+        inner = {key: value for key, value in owner.container_labels.items() if prefix.match(key)}
+        problems: list[RouteProblem] = []
+        on_service = bool(labels)
+        if inner and not labels:
+            labels = inner
+            if owner.node_ids and not proxy.workload.node_ids <= owner.node_ids:
+                if not owner.is_service:
+                    continue
+                problems.append(checks.misplaced(owner, inner, "Caddy reads only the containers of its own node"))
+        for key in labels:
+            if _directive(key) == "reverse_proxy":
+                for route in _routes(proxy, owner, labels, key):
+                    route = _with_backend(snapshot, route, workloads, key if on_service else "", labels[key], problems)
+                    listening = listeners.get(route.backend.key.id, {}) if route.backend is not None else {}
+                    wrong = checks.wrong_port(route, listening)
+                    yield replace(route, problems=(*route.problems, wrong)) if wrong else route
+
+
+def _directive(key: str) -> str:
+    """Returns the last part of a label's key, without the numbers that order and separate directives."""
+    return re.sub(r"^\d+_|_\d+$", "", key.rpartition(".")[2])
+
+
+def _routes(proxy: Proxy, owner: Workload, labels: Mapping[str, str], key: str) -> Iterator[Route]:
+    """Yields a route for each address of the site that has the ``reverse_proxy`` label ``key``."""
+    parts = key.split(".")
+    site, matchers = parts[0], []
+    for end in range(2, len(parts) + 1):
+        block = ".".join(parts[:end])
+        if block != key and _directive(block) not in _BLOCKS:
+            return
+        first = "".join(labels.get(block, "").split()[:1])
+        if first.startswith(("/", "@")):
+            matchers.append(_path(first) if first[0] == "/" else _named(labels, f"{site}.{first}"))
+    others = {_directive(".".join(one.split(".")[:2])) for one in labels if one.startswith(f"{site}.")}
+    others |= {_directive(one) for one in labels if one.rpartition(".")[0] == key.rpartition(".")[0]}
+    middlewares = tuple(sorted(one for one in others if one not in _PASSIVE and not one.startswith("@")))
+    for text in labels.get(site, "").replace(",", " ").split():
+        if text.startswith("("):
+            continue  # a snippet
+        address = _ADDRESS.fullmatch(text)
+        if address is None:
+            yield Route(proxy, owner, site, text, Rule("Unknown", (text,)), 0, ((0, False), (0, True)))
+            continue
+        scheme, host, port, path = address.groups("")
+        tls = scheme == "https" or port == "443" or (not scheme and port != "80" and bool(host))
+        rule = combined("&&", [Rule("Host", (host or "*",)), *([_path(path)] if path else []), *matchers])
+        priority = len(str(rule)) + (0 if "*" in host or not host else 10_000)
+        entrance = (int(port or (443 if tls else 80)), tls)
+        yield Route(proxy, owner, site, str(rule), rule, priority, (entrance,), middlewares=middlewares)
+
+
+def _path(pattern: str) -> Rule:
+    if "*" in pattern[:-1]:
+        return Rule("PathRegexp", (f"^{'.*'.join(map(re.escape, pattern.split('*')))}$",))
+    return Rule("PathPrefix", (pattern[:-1],)) if pattern.endswith("*") else Rule("Path", (pattern,))
+
+
+def _named(labels: Mapping[str, str], key: str) -> Rule:
+    """Returns a named matcher, such as ``caddy.@api.path``. Only hosts and paths are understood."""
+    lines = [[_directive(one), *value.split()] for one, value in labels.items() if one.startswith(f"{key}.")]
+    rules = []
+    for kind, *values in lines or [labels.get(key, "").split() or [""]]:
+        known = [_path(one) if kind == "path" else Rule("Host", (one,)) for one in values if kind in ("path", "host")]
+        rules.append(combined("||", known) if known else Rule("Unknown", (kind,)))
+    return combined("&&", rules)
+
+
+def _with_backend(
+    snapshot: Snapshot, route: Route, workloads: Sequence[Workload], label: str, value: str, found: list[RouteProblem]
+) -> Route:
+    proxy, owner, problems, settings = route.proxy, route.owner, list(found), route.proxy.settings or {}
+    if template := _UPSTREAMS.search(value):
+        words = template[1].replace('"', "").split()
+        scheme = next((one for one in words if not one.isdecimal()), "http")
+        port = next((one for one in words if re.fullmatch("[0-9]{1,5}", one)), "")
+        call = " ".join(("upstreams", *([scheme] if scheme != "http" else []), "PORT"))
+        port_value, backend = f"{value[: template.start()]}{{{{{call}}}}}{value[template.end() :]}", owner
+        virtual_ip = not is_true(settings.get("proxy-service-tasks", "true"))
+    else:
+        address = _ADDRESS.fullmatch("".join(value.split()[-1:]))
+        named = next((one for one in workloads if address and one.name == address[2]), None)
+        if address is None or named is None:
+            return replace(route, upstream=value, problems=tuple(problems))
+        scheme, port, backend, virtual_ip = address[1] or "http", address[3], named, True
+        port_value = f"{value.rstrip().removesuffix(f':{port}')}:PORT"
+    shared = proxy.shared_networks(backend)
+    chosen = {**owner.container_labels, **owner.labels}.get(_NETWORK_LABEL) or settings.get("ingress-networks", "")
+    wanted = chosen.split(",") if chosen and not virtual_ip else []
+    networks = [one for one in backend.networks if one.name in wanted] if wanted else shared
+    effect = RouteEffect.UNREACHABLE
+    if not backend.running:
+        problems.append(checks.stopped(snapshot, backend, effect))
+    if not shared:
+        problems.append(checks.no_shared_network(snapshot, proxy, backend, "".join(wanted[:1]), "", effect))
+    elif not networks or any(one not in shared for one in networks):
+        message = (
+            f"{proxy.name} is told to connect to {backend.name} on {listing(wanted)}, "
+            f"but they share only {listing([one.name for one in shared])}."
+        )
+        effect = RouteEffect.UNRELIABLE if any(one in shared for one in networks) else effect
+        fix = owner.relabel({_NETWORK_LABEL: shared[0].name}) if label else ""
+        problems.append(problem(FaultCause.PROXY_NETWORK, backend, "wrong network", message, fix, effect=effect))
+    return replace(
+        route,
+        backend=backend,
+        port=int(port or (443 if scheme == "https" else 80)),
+        port_label=(label, port_value),
+        scheme=scheme,
+        networks=tuple(networks),
+        virtual_ip=virtual_ip,
+        problems=tuple(problems),
+    )

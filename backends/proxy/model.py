@@ -1,0 +1,187 @@
+"""Types that describe reverse proxies and their routes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.model import Container, Key, Kind, Network, Service, Snapshot
+from backends.proxy.rules import RoutedRequest, Rule
+from backends.quoting import command_line
+from backends.redaction import redacted_text
+from backends.state.relations import relations
+
+TRAEFIK, CADDY = "Traefik", "Caddy"
+#: The TCP ports on which each service or container listens, by its ID; true for those not bound to loopback.
+Listeners = Mapping[str, Mapping[int, bool]]
+
+
+@dataclass(frozen=True, slots=True)
+class Workload:
+    """A service or a standalone container."""
+
+    key: Key
+    name: str
+    labels: Mapping[str, str]
+    container_labels: Mapping[str, str]
+    networks: tuple[Network, ...]
+    """Includes ``ingress``, which a proxy may pick but cannot use."""
+    running: bool
+    node_ids: frozenset[str]
+    """The nodes on which it runs; empty if its tasks are not loaded."""
+    ports: tuple[int, ...]
+    """The container ports that it publishes or exposes."""
+
+    @property
+    def is_service(self) -> bool:
+        return self.key.kind is Kind.SERVICE
+
+    def update(self, *options: str) -> str:
+        """Returns the command that updates a service. It is empty for a container, or if it would show a secret."""
+        if not self.is_service or not options or any(redacted_text(one, is_argument=True) != one for one in options):
+            return ""
+        return command_line("docker service update", *options, self.name)
+
+    def relabel(self, add: Mapping[str, str], remove: Iterable[str] = ()) -> str:
+        """Returns the command that changes labels. A label that exists in another case keeps its spelling."""
+        removed = list(remove)
+        spelled = {key.lower(): key for key in self.labels if key not in removed}
+        options = [word for key in removed for word in ("--label-rm", key)]
+        for key, value in add.items():
+            options += ["--label-add", f"{spelled.get(key.lower(), key)}={value}"]
+        return self.update(*options)
+
+
+def workload_of(snapshot: Snapshot, one: Service | Container) -> Workload:
+    index = relations(snapshot)
+    if isinstance(one, Service):
+        nodes = frozenset(task.node_id for task in index.tasks_of(one.id) if task.state == "running")
+        running = bool(one.running or nodes or not one.has_counts)
+        ports = tuple(port.target for port in one.ports if port.protocol == "tcp")
+        return Workload(
+            one.key, one.name, one.labels, one.container_labels, index.networks_of(one), running, nodes, ports
+        )
+    networks = tuple(filter(None, (index.network(each.network_id or each.network) for each in one.networks)))
+    ports = tuple(port.container_port for port in one.ports)
+    return Workload(
+        one.key, one.name, {}, one.labels, networks, one.state == "running", frozenset({one.node_id}), ports
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class Proxy:
+    """A reverse proxy that is configured by labels."""
+
+    kind: str
+    workload: Workload
+    version: tuple[int, ...] = ()
+    """As far as the image's tag or the settings show it."""
+    settings: Mapping[str, str] | None = None
+    """The static configuration with lower-case, dotted keys; ``None`` if it was not read."""
+    files: tuple[str, ...] = ()
+    """Paths at which the static configuration may be."""
+    arguments: tuple[str, ...] = ()
+    """The service's arguments, if they hold the static configuration."""
+
+    @property
+    def name(self) -> str:
+        return self.workload.name
+
+    def shared_networks(self, other: Workload) -> list[Network]:
+        """Returns the networks on which the proxy can connect to ``other``."""
+        own = {one.id for one in self.workload.networks if not one.ingress}
+        return [one for one in other.networks if one.id in own]
+
+
+class RouteEffect(Enum):
+    """What a problem does to the requests of a route."""
+
+    IGNORED = auto()
+    """The proxy does not have the route."""
+    UNREACHABLE = auto()
+    """The proxy cannot connect to the backend."""
+    UNRELIABLE = auto()
+    """The proxy can connect only if it happens to pick the right network."""
+
+
+@dataclass(frozen=True, slots=True)
+class RouteProblem:
+    """A reason why a route does not work."""
+
+    fault: NetworkFault
+    effect: RouteEffect
+    summary: str
+    """A few words for a list."""
+    certain: bool = True
+    """False if the state may be intended, so that only a failed request shows a fault."""
+
+
+def problem(
+    cause: FaultCause,
+    owner: Workload,
+    summary: str,
+    message: str,
+    fix: str = "",
+    *evidence: str,
+    effect: RouteEffect = RouteEffect.IGNORED,
+    certain: bool = True,
+) -> RouteProblem:
+    fault = NetworkFault(cause, message, FaultLocation(target=owner.name), fix, "", tuple(filter(None, evidence)))
+    return RouteProblem(fault, effect, summary, certain)
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """A router of Traefik or a ``reverse_proxy`` of Caddy, as its labels intend it."""
+
+    proxy: Proxy
+    owner: Workload
+    """Has the labels."""
+    name: str
+    rule_text: str
+    rule: Rule | None
+    """``None`` if ``rule_text`` cannot be understood."""
+    priority: int = 0
+    entrances: tuple[tuple[int, bool], ...] = ()
+    """(port in the proxy's container, TLS) for each way in. The port is 0 if it is not known."""
+    backend: Workload | None = None
+    """``None`` if the labels lead elsewhere, to ``upstream``."""
+    upstream: str = ""
+    port: int = 0
+    port_label: tuple[str, str] = ("", "")
+    """The label that sets the port, and its value with ``PORT`` in place of the number."""
+    scheme: str = "http"
+    networks: tuple[Network, ...] = ()
+    """The backend's networks among which the proxy picks."""
+    virtual_ip: bool = False
+    """True if the proxy connects to the service's virtual IP instead of its tasks."""
+    middlewares: tuple[str, ...] = ()
+    options: Mapping[str, str] = field(default_factory=dict)
+    """The labels of a Traefik router, without their common prefix."""
+    problems: tuple[RouteProblem, ...] = ()
+
+    def having(self, *effects: RouteEffect) -> RouteProblem | None:
+        return next((one for one in self.problems if one.effect in effects), None)
+
+    def matches(self, request: RoutedRequest) -> bool | None:
+        """Returns whether the rule matches; ``None`` if that is not known."""
+        if self.rule is None:
+            return None if request.host in self.rule_text.lower() else False
+        return self.rule.evaluate(request.satisfies)
+
+    def accepts(self, request: RoutedRequest) -> bool:
+        """Returns whether the route applies to the port and protocol of a request."""
+        return any(port in (0, request.port) and tls == request.tls for port, tls in self.entrances)
+
+    @property
+    def places(self) -> list[tuple[str, str]]:
+        """The (host, path) pairs that the rule names. Either is empty for any, and a pattern starts with ``~``."""
+
+        def value(matchers: tuple[Rule, ...], kind: str) -> str:
+            one = next((one for one in matchers if one.name.startswith(kind)), None)
+            return "" if one is None else "~" * one.name.endswith("Regexp") + one.arguments[0]
+
+        sets = self.rule.alternatives() if self.rule is not None else [()]
+        return list(dict.fromkeys((value(one, "Host").lower(), value(one, "Path")) for one in sets))

@@ -1,0 +1,260 @@
+"""Parses and evaluates Traefik's rules, such as ``Host(`a.example`) && PathPrefix(`/api`)``.
+
+Rules in the syntax of v2 are converted to that of v3, so only one syntax is evaluated.
+"""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from urllib.parse import parse_qsl, unquote
+
+_TOKEN = re.compile(r'\s*(`[^`]*`|"(?:[^"\\]|\\.)*"|&&|\|\||\w+|\S)')
+_MAX_DEPTH = 40
+#: The matchers of v3, with the numbers of arguments that they take.
+_V3 = {
+    **dict.fromkeys(("Host", "HostRegexp", "Path", "PathPrefix", "PathRegexp", "Method", "ClientIP"), (1,)),
+    **dict.fromkeys(("Header", "HeaderRegexp"), (2,)),
+    **dict.fromkeys(("Query", "QueryRegexp"), (1, 2)),
+}
+_V3_NAMES = {name.lower(): name for name in _V3}
+#: The matchers of v2, with their names in v3.
+_V2_NAMES = {name.lower(): name for name in ("Host", "HostRegexp", "Path", "PathPrefix", "Method", "ClientIP", "Query")}
+_V2_NAMES |= {"hostheader": "Host", "headers": "Header", "headersregexp": "HeaderRegexp"}
+#: A variable of v2: ``{name}`` or ``{name:pattern}``.
+_VARIABLE = re.compile(r"\{[A-Za-z_]\w*(?::((?:[^{}]|\{[^{}]*\})+))?\}")
+#: A repeated group that has a repetition or alternative in it. Go matches these in linear time; Python may not finish.
+_NESTED = re.compile(r"\(((?:[^()]|\([^()]*\))*)\)[*+{]")
+_SEPARATED = re.compile(r"(\?:)?(\[[\w-]+\]|\\[wd])[+*]\\\.")
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """A matcher with its arguments, or one of the operators ``&&``, ``||`` and ``!`` with its operands."""
+
+    name: str
+    arguments: tuple[str, ...] = ()
+    operands: tuple[Rule, ...] = ()
+
+    def __str__(self) -> str:
+        if not self.operands:
+            return f"{self.name}({', '.join(f'`{one}`' for one in self.arguments)})"
+        parts = [f"({one})" if len(one.operands) > 1 else str(one) for one in self.operands]
+        return f"!{parts[0]}" if self.name == "!" else f" {self.name} ".join(parts)
+
+    def evaluate(self, matcher: Callable[[Rule], bool | None]) -> bool | None:
+        """Returns whether the rule holds; ``None`` if that depends on a matcher whose result is ``None``."""
+        if not self.operands:
+            return matcher(self)
+        results = [one.evaluate(matcher) for one in self.operands]
+        if self.name == "!":
+            return None if results[0] is None else not results[0]
+        decisive = self.name == "||"
+        return decisive if decisive in results else None if None in results else not decisive
+
+    def alternatives(self) -> list[tuple[Rule, ...]]:
+        """Returns up to 32 sets of matchers, each of which satisfies the rule. Negations are left out."""
+        if self.name == "||":
+            return [found for one in self.operands for found in one.alternatives()][:32]
+        if self.name != "&&":
+            return [()] if self.name == "!" else [(self,)]
+        sets: list[tuple[Rule, ...]] = [()]
+        for operand in self.operands:
+            more = operand.alternatives()
+            sets = [a + b for a in sets for b in more][:32]
+        return sets
+
+
+@dataclass(frozen=True, slots=True)
+class RoutedRequest:
+    """What a proxy sees of a GET request."""
+
+    host: str
+    path: str
+    query: str = ""
+    tls: bool = False
+    port: int = 0
+    """The port in the proxy's container."""
+
+    def satisfies(self, matcher: Rule) -> bool | None:
+        """Returns whether the request satisfies one matcher; ``None`` if that is not known."""
+        first, path = "".join(matcher.arguments[:1]), unquote(self.path)
+        values = [value for name, value in parse_qsl(self.query, keep_blank_values=True) if name == first]
+        match matcher.name, matcher.arguments[1:]:
+            case "Host", _:
+                return first.lower().removesuffix(".") in ("*", self.host, f"*.{self.host.partition('.')[2]}")
+            case "HostRegexp", _:
+                return search(first, self.host)
+            case "Path", _:
+                return first in (path, self.path)
+            case "PathPrefix", _:
+                return path.startswith(first) or self.path.startswith(first)
+            case "PathRegexp", _:
+                return search(first, path)
+            case "Method", _:
+                return first.upper() == "GET"
+            case "QueryRegexp", (pattern,):
+                return search(pattern, values[0]) if values else False
+            case "Query" | "QueryRegexp", rest:
+                return "".join(rest) in values
+            case "Header" | "HeaderRegexp", _:
+                return None if first.lower().startswith(("accept", "user-agent", "x-forwarded", "x-real")) else False
+        return None
+
+
+def combined(operator: str, operands: list[Rule]) -> Rule:
+    return operands[0] if len(operands) == 1 else Rule(operator, operands=tuple(operands))
+
+
+def search(pattern: str, text: str) -> bool | None:
+    """Returns whether a regular expression of Go matches; ``None`` if Python cannot safely evaluate it."""
+    repeated = (one for one in _NESTED.findall(pattern) if not _SEPARATED.fullmatch(one))
+    if any(set(one) & set("*+{|?") for one in repeated) or "[[:" in pattern or len(re.findall("[*+]", pattern)) > 5:
+        return None
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            return re.search(pattern, text) is not None
+    except (re.error, RecursionError, OverflowError):
+        return None
+
+
+def parse_rule(text: str, syntax: str) -> Rule:
+    """Parses a router's rule in the ``syntax`` ``v2`` or ``v3``. Raises ``ValueError`` with the reason."""
+    return _converted(_parse(text), _from_v2 if syntax == "v2" else _checked_v3)
+
+
+def allows(constraints: str, labels: Mapping[str, str]) -> bool | None:
+    """Returns whether labels satisfy a provider's ``constraints``; ``None`` if that is not known."""
+
+    def holds(matcher: Rule) -> bool | None:
+        match matcher.name, matcher.arguments:
+            case "Label", (name, value):
+                return labels.get(name, "") == value
+            case "LabelRegex", (name, pattern):
+                return search(pattern, labels.get(name, ""))
+        return None
+
+    try:
+        return _parse(constraints).evaluate(holds) if constraints else True
+    except ValueError:
+        return None
+
+
+def required_labels(constraints: str) -> dict[str, str]:
+    """Returns the labels that the first alternative of valid ``constraints`` asks for."""
+    matchers = _parse(constraints).alternatives()[0]
+    return {one.arguments[0]: one.arguments[1] for one in matchers if one.name == "Label" and len(one.arguments) == 2}
+
+
+def repaired(text: str, syntax: str) -> str:
+    """Returns the rule that an invalid one probably means, valid in ``syntax``; an empty string if there is none."""
+    quoted = re.sub(r"\(([\w./-]+)\)", r"(`\1`)", text.replace("'", "`").replace("\\`", "`"))
+    quoted = re.sub(r"(?i)\b(Path(?:Prefix)?\(`)(?=\w)", r"\1/", quoted)
+    quoted = re.sub(r"(?i)\b(Host\(`)(?:https?://)?([\w.-]+)(?::\d+)?/?`", r"\1\2`", quoted)
+    quoted = re.sub(r"\)\s*([&|])\s*(?=\w)", r") \1\1 ", quoted) + ")" * (text.count("(") - text.count(")"))
+    for written_in in dict.fromkeys((syntax, "v2")):
+        try:
+            rule = parse_rule(quoted, written_in)
+        except ValueError:
+            continue
+        return quoted if written_in == syntax else str(rule)
+    return ""
+
+
+def _parse(text: str) -> Rule:
+    tokens = ["", *reversed(_TOKEN.findall(text))]
+
+    def take(token: str) -> bool:
+        return tokens[-1] == token and bool(tokens.pop())
+
+    def expect(token: str) -> None:
+        if not take(token):
+            raise ValueError(f"expected {token} before {tokens[-1] or 'its end'}")
+
+    def operation(operator: str, depth: int) -> Rule:
+        operands = []
+        while not operands or take(operator):
+            operands.append(operation("&&", depth) if operator == "||" else operand(depth))
+        return combined(operator, operands)
+
+    def operand(depth: int) -> Rule:
+        if depth > _MAX_DEPTH:
+            raise ValueError("it is nested too deeply")
+        if take("!"):
+            return Rule("!", operands=(operand(depth + 1),))
+        if take("("):
+            inner = operation("||", depth + 1)
+            expect(")")
+            return inner
+        if not tokens[-1].isidentifier():
+            raise ValueError(f"expected a matcher before {tokens[-1] or 'its end'}")
+        name, arguments = tokens.pop(), list[str]()
+        expect("(")
+        while not arguments or (take(",") and tokens[-1] != ")"):
+            if len(tokens[-1]) < 2 or tokens[-1][0] not in '`"':
+                raise ValueError(f"{name} needs its values in backticks")
+            value = tokens.pop()
+            arguments.append(value[1:-1] if value[0] == "`" else re.sub(r'\\(["\\])', r"\1", value[1:-1]))
+        expect(")")
+        return Rule(name, tuple(arguments))
+
+    rule = operation("||", 0)
+    if tokens[-1]:
+        raise ValueError(f"expected && or || before {tokens[-1]}")
+    return rule
+
+
+def _converted(rule: Rule, convert: Callable[[Rule], Rule]) -> Rule:
+    if rule.operands:
+        return Rule(rule.name, operands=tuple(_converted(one, convert) for one in rule.operands))
+    if not rule.arguments[0]:
+        raise ValueError(f"{rule.name} has an empty value")
+    return convert(rule)
+
+
+def _checked_v3(matcher: Rule) -> Rule:
+    name, first = _V3_NAMES.get(matcher.name.lower()), matcher.arguments[0]
+    if name is None:
+        raise ValueError(f"Traefik v3 has no matcher {matcher.name}")
+    if len(matcher.arguments) not in _V3[name]:
+        raise ValueError(f"in Traefik v3, {name} takes {'one value' if _V3[name] == (1,) else 'two values'}")
+    if name.startswith(("Host", "Path")) and _VARIABLE.search(first.replace("\\p{", "")):
+        raise ValueError(f"Traefik v3 has no {{variables}} in {name}")
+    return _checked(Rule(name, matcher.arguments))
+
+
+def _checked(matcher: Rule) -> Rule:
+    first = matcher.arguments[0]
+    if matcher.name in ("Path", "PathPrefix") and not first.startswith("/"):
+        raise ValueError(f"the path {first} does not start with /")
+    if matcher.name == "Host" and ("/" in first or first.count(":") == 1 or not first.isascii()):
+        raise ValueError("Host takes an ASCII name without scheme, port or path")
+    return matcher
+
+
+def _from_v2(matcher: Rule) -> Rule:
+    name, values = _V2_NAMES.get(matcher.name.lower()), matcher.arguments
+    if name is None:
+        raise ValueError(f"Traefik v2 has no matcher {matcher.name}")
+    if name.startswith("Header"):
+        if len(values) % 2:
+            raise ValueError(f"{matcher.name} takes a name and a value")
+        return combined("&&", [Rule(name, values[at : at + 2]) for at in range(0, len(values), 2)])
+    if name == "Query":
+        return combined("&&", [Rule(name, tuple(one.split("=", 1))) for one in values])
+    return combined("||", [_without_variables(name, one) for one in values])
+
+
+def _without_variables(name: str, value: str) -> Rule:
+    if name == "HostRegexp":
+        return Rule(name, (f"^{''.join(_pattern(value, '[^.]+'))}$",))
+    if name.startswith("Path") and value.startswith("/") and _VARIABLE.search(value):
+        return Rule("PathRegexp", (f"^{''.join(_pattern(value, '[^/]+'))}{'$' if name == 'Path' else ''}",))
+    return _checked(Rule(name, (value,)))
+
+
+def _pattern(template: str, default: str) -> Iterator[str]:
+    for at, part in enumerate(_VARIABLE.split(template)):
+        yield f"(?:{part or default})" if at % 2 else re.escape(part)

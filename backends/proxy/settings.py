@@ -1,0 +1,110 @@
+"""Finds the reverse proxies of a cluster, and their static configuration."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, islice
+
+from backends.model import Container, Service, Snapshot
+from backends.proxy.model import CADDY, TRAEFIK, Proxy, workload_of
+
+#: The static configuration files that were looked for, by the proxy's ID: (path, text), or ``None`` if there is none.
+StaticFiles = Mapping[str, tuple[str, str] | None]
+#: Where Traefik looks for its file in the official image. If it finds one, it ignores arguments and environment.
+_DEFAULT_FILES = tuple(f"{folder}/traefik.{end}" for folder in ("/etc/traefik", "") for end in ("toml", "yaml", "yml"))
+_MAX_SETTINGS = 5000
+
+
+def proxies(snapshot: Snapshot, files: StaticFiles) -> list[Proxy]:
+    """Returns the services and standalone containers that run Traefik 2 or 3, or caddy-docker-proxy."""
+    standalone = (one for one in snapshot.containers.values() if not one.service_id and one.state == "running")
+    candidates: Iterator[Service | Container] = chain(snapshot.services.values(), standalone)
+    found = []
+    for one in candidates:
+        if isinstance(one, Service):
+            words, env = (*one.command, *one.args), dict(item.partition("=")[::2] for item in one.env)
+        else:
+            words, env = tuple(one.command.split()), {}
+        image, _, tag = one.image.partition("@")[0].rpartition("/")[2].partition(":")
+        options = "\n".join(("", *words, *env)).lower()
+        if image.endswith("traefik") or "\n--providers." in options or "\ntraefik_providers_" in options:
+            found.append(_traefik(snapshot, one, tag if image == "traefik" else "", words, env, files))
+        elif image == "caddy-docker-proxy" or "docker-proxy" in words or "CADDY_INGRESS_NETWORKS" in env:
+            settings = _flags(words) | {
+                name.lower().removeprefix("caddy_").removeprefix("docker_").replace("_", "-"): value
+                for name, value in env.items()
+                if name.startswith("CADDY_")
+            }
+            if settings.get("mode") != "controller":
+                found.append(Proxy(CADDY, workload_of(snapshot, one), settings=settings))
+    return [one for one in found if one.version[:1] != (1,)]
+
+
+def is_true(value: str) -> bool:
+    return value.lower() in ("1", "t", "true")
+
+
+def _traefik(
+    snapshot: Snapshot,
+    one: Service | Container,
+    tag: str,
+    words: Sequence[str],
+    env: Mapping[str, str],
+    files: StaticFiles,
+) -> Proxy:
+    flags = _flags(words)
+    named = flags.pop("configfile", "")
+    paths = (*([posixpath.join("/", named)] if named else []), *_DEFAULT_FILES)
+    variables = {k.lower()[8:].replace("_", "."): value for k, value in env.items() if k.startswith("TRAEFIK_")}
+    if isinstance(one, Service):
+        targets = [*(mount.target for mount in one.mounts), *(path for _, path in (*one.configs, *one.secrets))]
+    else:
+        targets = [mount.destination for mount in one.mounts]
+    mounted = [posixpath.join("/", target).rstrip("/") + "/" for target in targets]
+    # A shell may expand variables or add arguments.
+    settings = None if "-c" in words else flags or variables
+    if not named and settings and not any(f"{path}/".startswith(target) for path in paths for target in mounted):
+        paths = ()
+    elif (file := files.get(one.id)) is not None:
+        settings = _parsed(*file)
+    elif one.id not in files or not settings:
+        settings = None
+    version = tuple(map(int, match[1].split("."))) if (match := re.match(r"v?([1-9](\.\d{1,3}){0,2})\b", tag)) else ()
+    if not version and settings:
+        swarm = any(key.startswith("providers.swarm") for key in settings)
+        version = (3,) if swarm else (2,) if "providers.docker.swarmmode" in settings else ()
+    arguments = one.args if isinstance(one, Service) and settings is flags else ()
+    return Proxy(TRAEFIK, workload_of(snapshot, one), version, settings, paths, arguments)
+
+
+def _flags(words: Sequence[str]) -> dict[str, str]:
+    """Parses ``--name=value``, ``--name value`` and ``--name``."""
+    flags = {}
+    for word, following in zip(words, (*words[1:], "-"), strict=False):
+        if word.startswith("-"):
+            name, equals, value = word.lstrip("-").partition("=")
+            flags[name.lower()] = value if equals else "true" if following.startswith("-") else following
+    return flags
+
+
+def _parsed(path: str, text: str) -> dict[str, str] | None:
+    """Returns the settings in a TOML or YAML file; ``None`` if it is not valid."""
+    import tomllib
+
+    import yaml
+
+    try:
+        document = tomllib.loads(text) if path.endswith(".toml") else yaml.safe_load(text)
+        return dict(islice(_flattened("", document), _MAX_SETTINGS)) if isinstance(document, dict) else None
+    except (ValueError, yaml.YAMLError, RecursionError):
+        return None
+
+
+def _flattened(key: str, value: object) -> Iterator[tuple[str, str]]:
+    if isinstance(value, dict) and value:
+        for name, inner in value.items():
+            yield from _flattened(f"{key}.{name}".lstrip(".").lower(), inner)
+    else:
+        yield key, "true" if value is None or isinstance(value, dict | list) else str(value)

@@ -1,0 +1,404 @@
+"""Derives the routes of one Traefik from labels, as its Swarm and Docker providers do."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from difflib import get_close_matches
+
+from backends.faults.fault import FaultCause
+from backends.model import Network, Snapshot
+from backends.proxy import checks
+from backends.proxy.model import Listeners, Proxy, Route, RouteEffect, RouteProblem, Workload, problem
+from backends.proxy.rules import Rule, allows, parse_rule, repaired, required_labels
+from backends.proxy.settings import is_true
+from backends.proxy.traefik_labels import TraefikLabels, read_labels, traefik_only
+from backends.quoting import join
+from backends.state.wording import listing
+
+_DEFAULT_RULE = "Host(`{{ normalize .Name }}`)"
+_PORT = "loadbalancer.server.port"
+
+
+@dataclass(slots=True)
+class _Source:
+    """The labels of one service or container, as one provider reads them."""
+
+    owner: Workload
+    labels: TraefikLabels
+    swarm: bool
+    """True for a service's own labels, false for those of containers."""
+    problems: list[RouteProblem] = field(default_factory=list)
+
+    @property
+    def name(self) -> str:
+        return _normalized(self.owner.name)
+
+    @property
+    def services(self) -> dict[str, dict[str, str]]:
+        return self.labels.group("services") or {self.name: {}}
+
+
+def entry_points(proxy: Proxy) -> dict[str, int]:
+    """Returns the TCP port of each entry point by its lower-case name; empty if the settings were not read."""
+    ports = {}
+    for key, value in (proxy.settings or {}).items():
+        name, port = re.fullmatch(r"entrypoints\.([^.]+)\.address", key), re.search(r":(\d{1,5})(/tcp)?$", value)
+        if name and not value.endswith("/udp"):
+            ports[name[1]] = int(port[1]) if port else 0
+    return ports if ports or proxy.settings is None else {"http": 80}
+
+
+def refresh_seconds(proxy: Proxy) -> int:
+    """Returns how often Traefik polls the swarm."""
+    settings = proxy.settings or {}
+    value = settings.get("providers.swarm.refreshseconds") or settings.get("providers.docker.swarmmoderefreshseconds")
+    return int(match[1]) if (match := re.fullmatch(r"(\d{1,6})s?", value or "")) else 15
+
+
+class TraefikRoutes:
+    """Computes the routes of one proxy, including those that Traefik ignores because of a problem."""
+
+    def __init__(self, snapshot: Snapshot, proxy: Proxy, workloads: Sequence[Workload], listeners: Listeners) -> None:
+        self._snapshot, self._proxy, self._listeners = snapshot, proxy, listeners
+        self._settings = settings = proxy.settings or {}
+        providers = {key.split(".")[1] for key in settings if key.startswith("providers.")}
+        providers -= {name for name in providers if settings.get(f"providers.{name}", "").lower() == "false"}
+        swarm_mode = is_true(settings.get("providers.docker.swarmmode", ""))
+        self._swarm_provider = "docker" if swarm_mode or proxy.version[:1] == (2,) else "swarm"
+        self._reads_services = proxy.settings is None or swarm_mode or "swarm" in providers
+        self._reads_containers = proxy.settings is None or ("docker" in providers and not swarm_mode)
+        self._entry_points = entry_points(proxy)
+        self._sources = [source for one in workloads if (source := self._source(one)) is not None]
+        self._defined: dict[str, dict[str, list[_Source]]] = defaultdict(lambda: defaultdict(list))
+        for source in self._sources:
+            for kind in ("routers", "services", "middlewares"):
+                for name in source.services if kind == "services" else source.labels.group(kind):
+                    self._defined[kind][name].append(source)
+
+    def routes(self) -> Iterator[Route]:
+        for source in self._sources:
+            routers = source.labels.group("routers")
+            if not routers and source.labels.has("http.services.", "enable") and not source.labels.has("tcp.", "udp."):
+                used = {
+                    one.get("service", "") for other in self._sources for one in other.labels.group("routers").values()
+                }
+                if len(source.services) == 1 and not {name.partition("@")[0] for name in used} & set(source.services):
+                    routers = {source.name: {}}
+            for name, options in routers.items():
+                yield self._route(source, name, options)
+
+    # -- services and containers -----------------------------------------------------------------------------
+
+    def _provider(self, source: _Source) -> str:
+        return self._swarm_provider if source.swarm else "docker"
+
+    def _setting(self, source: _Source, name: str, default: str = "") -> str:
+        return self._settings.get(f"providers.{self._provider(source)}.{name}", default)
+
+    def _source(self, owner: Workload) -> _Source | None:
+        """Returns the labels of ``owner`` if it is meant to be routed, and the reasons why Traefik ignores them."""
+        own, inner = traefik_only(owner.labels), traefik_only(owner.container_labels)
+        if not own and not inner:
+            return None
+        nodes, problems = self._proxy.workload.node_ids, []
+        is_local = self._reads_containers and (not nodes or not owner.node_ids or nodes <= owner.node_ids)
+        labels, swarm = own, True
+        if not owner.is_service and not is_local:
+            return None
+        if inner and not any(".routers." in key.lower() for key in own):
+            if is_local and self._proxy.settings is not None or not owner.is_service:
+                labels, swarm = inner, False
+            elif any(".http." in key.lower() for key in inner):
+                labels = inner | own
+                why = "Traefik reads only the containers of its own node"
+                why = why if self._reads_containers else "Traefik's Swarm provider reads only service labels"
+                problems.append(replace(checks.misplaced(owner, inner | own, why), certain=not is_local))
+        source = _Source(owner, read_labels(owner, labels), swarm, problems)
+        enable = source.labels.values.get("enable")
+        if enable is None and not source.labels.has("http.routers.") and not self._exposes_by_default(source):
+            return None
+        if swarm and not self._reads_services:
+            problems.insert(0, self._no_swarm_provider(owner))
+        problems += source.labels.problems
+        problems += self._exclusions(source, enable)
+        problems += self._missing_ports(source)
+        if source.labels.has("docker.") and source.labels.has("swarm.") and self._knows_swarm_labels() and swarm:
+            old = {key: value for key, value in own.items() if key.lower().startswith("traefik.docker.")}
+            renamed = {f"traefik.swarm.{key[15:].lower()}": value for key, value in old.items()}
+            fix = owner.relabel({k: v for k, v in renamed.items() if k[8:] not in source.labels.values}, old)
+            message = f"Traefik ignores {owner.name}, which has both traefik.docker.* and traefik.swarm.* labels."
+            certain = self._proxy.version >= (3, 3)
+            problems.append(
+                problem(FaultCause.INVALID_LABELS, owner, "conflicting labels", message, fix, certain=certain)
+            )
+        if not owner.running:
+            keeps = is_true(self._setting(source, "allowemptyservices")) or self._uses_virtual_ip(source)
+            problems.append(
+                checks.stopped(self._snapshot, owner, RouteEffect.UNREACHABLE if keeps else RouteEffect.IGNORED)
+            )
+        return source
+
+    def _exposes_by_default(self, source: _Source) -> bool:
+        return self._proxy.settings is not None and is_true(self._setting(source, "exposedbydefault", "true"))
+
+    def _knows_swarm_labels(self) -> bool:
+        """``traefik.swarm.*`` exists since 3.2.2. A shorter version stands for its newest release."""
+        return (*self._proxy.version, 99, 99)[:3] >= (3, 2, 2)
+
+    def _uses_virtual_ip(self, source: _Source) -> bool:
+        return any(is_true(source.labels.values.get(f"{one}.lbswarm", "")) for one in ("docker", "swarm"))
+
+    def _no_swarm_provider(self, owner: Workload) -> RouteProblem:
+        proxy = self._proxy
+        flag = "--providers.swarm" if self._swarm_provider == "swarm" else "--providers.docker.swarmMode"
+        added = [f"{flag}=true"]
+        if self._swarm_provider == "swarm":
+            # The new provider must not expose more than the old one.
+            kept = {
+                name: self._settings.get(f"providers.docker.{name}") for name in ("endpoint", "network", "constraints")
+            }
+            added += [f"{flag}.{name}={value}" for name, value in kept.items() if value]
+            added.append(f"{flag}.exposedByDefault={self._settings.get('providers.docker.exposedbydefault', 'false')}")
+        fix = proxy.workload.update("--args", join((*proxy.arguments, *added))) if proxy.arguments else ""
+        message = f"{proxy.name} does not read the labels of services: its static configuration lacks {flag[2:]}."
+        hint = "Traefik ignores its arguments if it finds a configuration file" if proxy.files and not fix else ""
+        certain = self._reads_containers  # without any provider for labels, they are meant for another proxy
+        return problem(FaultCause.NO_ROUTER, owner, "no Swarm provider", message, fix, hint, certain=certain)
+
+    def _exclusions(self, source: _Source, enable: str | None) -> Iterator[RouteProblem]:
+        owner, name = source.owner, self._proxy.name
+        fix = owner.relabel({"traefik.enable": "true"}) if source.swarm else ""
+        if enable is not None and not is_true(enable):
+            message = f"{name} ignores {owner.name}, which has the label traefik.enable={enable}."
+            yield problem(FaultCause.NO_ROUTER, owner, "disabled", message, fix, certain=False)
+        elif enable is None and self._proxy.settings is not None and not self._exposes_by_default(source):
+            message = f"{name} ignores {owner.name}: exposedByDefault is false, and it lacks traefik.enable=true."
+            yield problem(FaultCause.NO_ROUTER, owner, "not enabled", message, fix)
+        constraints, labels = (
+            self._setting(source, "constraints"),
+            owner.labels if source.swarm else owner.container_labels,
+        )
+        if allows(constraints, labels) is False:
+            needed = required_labels(constraints)
+            fix = owner.relabel(needed) if source.swarm and allows(constraints, {**labels, **needed}) else ""
+            message = f"{name} ignores {owner.name}, whose labels do not satisfy the constraint {constraints}."
+            yield problem(FaultCause.NO_ROUTER, owner, "excluded by a constraint", message, fix, certain=False)
+
+    def _missing_ports(self, source: _Source) -> Iterator[RouteProblem]:
+        owner = source.owner
+        if not source.swarm or (source.labels.has("tcp.", "udp.") and not source.labels.has("http.")):
+            return
+        listening = checks.open_ports(self._listeners.get(owner.key.id, {}))
+        for name, options in source.services.items():
+            value, label = options.get(_PORT, ""), f"traefik.http.services.{name}.{_PORT}"
+            if _number(value) or "loadbalancer.server.url" in options:
+                continue
+            port = checks.likely_port(listening or owner.ports)
+            if owner.key == self._proxy.workload.key:
+                port = port or 80  # required, but not used by routers to api@internal
+            fix = owner.relabel({label: str(port)}) if port else ""
+            evidence = f"it listens on {listing([str(one) for one in listening])}" if listening else ""
+            message = f"Traefik ignores {owner.name}, which has no port label: a swarm service needs {label}."
+            if value:
+                message = f"The label {label} of {owner.name} is {value}, which is not a port."
+            yield problem(
+                FaultCause.PORT_LABEL, owner, "invalid port" if value else "no port label", message, fix, evidence
+            )
+
+    # -- routers ---------------------------------------------------------------------------------------------
+
+    def _route(self, source: _Source, name: str, options: Mapping[str, str]) -> Route:
+        problems = list(source.problems)
+        text, rule = self._rule(source, name, options, problems)
+        middlewares = _items(options.get("middlewares", ""))
+        route = Route(
+            self._proxy,
+            source.owner,
+            name,
+            text,
+            rule,
+            int(value) if re.fullmatch(r"-?[1-9]\d{0,18}", value := options.get("priority", "")) else len(text),
+            self._entrances(source, name, options, problems),
+            middlewares=middlewares,
+            options=options,
+        )
+        problems += self._duplicates(source, name, options)
+        for middleware in middlewares:
+            self._reference(source, name, "middlewares", middleware, middlewares, problems)
+        service = options.get("service", "")
+        if not service and len(source.services) > 1:
+            message = f"Traefik ignores the router {name}: {source.owner.name} has several services, and it names none."
+            fix = _relabel(source, name, "service", "".join(get_close_matches(name, source.services, 1)))
+            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "ambiguous service", message, fix))
+            return replace(route, problems=tuple(problems))
+        target = self._reference(source, name, "services", service, (service,), problems) if service else source
+        service = service or next(iter(source.services))
+        if target is None:
+            return replace(route, upstream=service, problems=tuple(problems))
+        return self._with_backend(route, target, service.partition("@")[0], problems)
+
+    def _rule(
+        self, source: _Source, name: str, options: Mapping[str, str], problems: list[RouteProblem]
+    ) -> tuple[str, Rule | None]:
+        text = options.get("rule", "")
+        if not text:
+            text = self._setting(source, "defaultrule", _DEFAULT_RULE)
+            text = re.sub(r"\{\{\s*(normalize\s+)?\.Name\s*\}\}", source.name, text)
+            if "{{" in text:
+                return text, None
+        major = f"v{self._proxy.version[0]}" if self._proxy.version else ""
+        syntax = options.get("rulesyntax") or self._settings.get("core.defaultrulesyntax") or major
+        known = major == "v2" or "rulesyntax" in options or (major and self._proxy.settings is not None)
+        errors = []
+        for one in (syntax,) if known else ("v3", "v2"):
+            try:
+                return text, parse_rule(text, one)
+            except ValueError as error:
+                errors.append(error)
+        meant = repaired(text, syntax or "v3")
+        message = f"The rule of the router {name} on {source.owner.name} is not valid: {errors[0]}."
+        fix = _relabel(source, name, "rule", meant)
+        problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, fix, f"rule: {text}"))
+        return text, parse_rule(meant, syntax or "v3") if meant else None
+
+    def _entrances(
+        self, source: _Source, name: str, options: Mapping[str, str], problems: list[RouteProblem]
+    ) -> tuple[tuple[int, bool], ...]:
+        tls = is_true(options.get("tls", "")) or any(key.startswith("tls.") for key in options)
+        ports = self._entry_points
+        if not ports:
+            return ((0, True),) if tls else ((0, False), (0, True))  # the entry point may enable TLS
+        named = _items(options.get("entrypoints", "").lower())
+        defaults = [one for one in ports if is_true(self._settings.get(f"entrypoints.{one}.asdefault", ""))]
+        used = (
+            [one for one in named if one in ports] if named else defaults or [one for one in ports if one != "traefik"]
+        )
+        if named and not used and "traefik" not in named:
+            secure = tls or named[0] in ("https", "websecure")
+            used = get_close_matches(named[0], ports, 1, 0.8)
+            used = used or [one for one, port in ports.items() if port == (443 if secure else 80)]
+            message = (
+                f"The router {name} on {source.owner.name} uses the entry point {listing(named)}, "
+                f"but {self._proxy.name} has only {listing(list(ports))}."
+            )
+            fix = _relabel(source, name, "entrypoints", ",".join(used))
+            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "unknown entry point", message, fix))
+        return tuple((ports[one], tls or self._has_tls(one)) for one in used)
+
+    def _has_tls(self, entry_point: str) -> bool:
+        prefix = f"entrypoints.{entry_point}.http.tls"
+        return any(key.startswith(prefix) and value.lower() != "false" for key, value in self._settings.items())
+
+    def _duplicates(self, source: _Source, name: str, options: Mapping[str, str]) -> Iterator[RouteProblem]:
+        def definition(one: _Source) -> dict[str, str]:
+            return {"service": next(iter(one.services)), **one.labels.group("routers")[name]}
+
+        rivals = [one for one in self._defined["routers"][name] if not one.problems and one.swarm == source.swarm]
+        other = next((one for one in rivals if one is not source and definition(one) != definition(source)), None)
+        if other is not None and not source.problems:
+            prefix, owner = f"traefik.http.routers.{name}.", source.owner
+            old = {key: value for key, value in owner.labels.items() if key.lower().startswith(prefix.lower())}
+            new = f"traefik.http.routers.{name}-{source.name}."
+            fix = owner.relabel({new + key[len(prefix) :]: value for key, value in old.items()}, old)
+            names = listing(sorted((owner.name, other.owner.name)))
+            message = f"{names} define the router {name} differently, so Traefik ignores both."
+            yield problem(FaultCause.INVALID_LABELS, owner, "duplicate router", message, fix)
+
+    def _reference(
+        self, source: _Source, router: str, kind: str, text: str, all: Sequence[str], problems: list[RouteProblem]
+    ) -> _Source | None:
+        """Returns the labels that define the service or middleware ``text``, one of ``all`` that a router names."""
+        name, _, provider = text.partition("@")
+        if provider not in ("", "docker", "swarm"):
+            return None
+        defined, provider = self._defined[kind].get(name, []), provider or self._provider(source)
+        visible = [one for one in defined if self._provider(one) == provider or not self._proxy.version]
+        if visible:
+            found = source if source in visible else min(visible, key=lambda one: len(one.problems))
+            problems += [one for one in found.problems if one not in problems and one.effect is RouteEffect.IGNORED]
+            return found
+        if provider == "docker" and self._swarm_provider == "swarm" and self._reads_containers and not defined:
+            return None  # the containers of the proxy's node may not be loaded
+        near = get_close_matches(name, self._defined[kind], 1, 0.8)
+        if kind == "services" and name not in self._defined[kind] and len(source.services) == 1:
+            near = list(source.services)
+        meant = f"{name}@{self._provider(defined[0])}" if defined else "".join(near)
+        value = ",".join(meant if one == text else one for one in all) if meant else ""
+        fix = _relabel(source, router, "service" if kind == "services" else kind, value)
+        message = f"The router {router} on {source.owner.name} uses the {kind[:-1]} {text}, which does not exist."
+        problems.append(problem(FaultCause.INVALID_LABELS, source.owner, f"unknown {kind[:-1]}", message, fix))
+        return None
+
+    # -- backends --------------------------------------------------------------------------------------------
+
+    def _with_backend(self, route: Route, target: _Source, service: str, problems: list[RouteProblem]) -> Route:
+        options, backend = target.services[service], target.owner
+        if url := options.get("loadbalancer.server.url"):
+            return replace(route, upstream=url, problems=tuple(problems))
+        networks = self._networks(target, problems)
+        route = replace(
+            route,
+            backend=backend,
+            port=_number(options.get(_PORT, "")) or (0 if backend.is_service else min(backend.ports, default=0)),
+            port_label=(f"traefik.http.services.{service}.{_PORT}" if target.swarm else "", "PORT"),
+            scheme=options.get("loadbalancer.server.scheme", "http"),
+            networks=networks,
+            virtual_ip=self._uses_virtual_ip(target),
+        )
+        if wrong := checks.wrong_port(route, self._listeners.get(backend.key.id, {})):
+            problems.append(wrong)
+        return replace(route, problems=tuple(problems))
+
+    def _networks(self, source: _Source, problems: list[RouteProblem]) -> tuple[Network, ...]:
+        """Returns the networks among which Traefik picks: the selected one if the backend is on it, else all."""
+        proxy, backend, values = self._proxy, source.owner, source.labels.values
+        modern = self._knows_swarm_labels() and source.swarm
+        prefix = "docker"
+        if modern and (source.labels.has("swarm.") or (proxy.version >= (3, 3) and not source.labels.has("docker."))):
+            prefix = "swarm"
+        label = f"traefik.{prefix}.network"
+        wanted = values.get(f"{prefix}.network") or self._setting(source, "network")
+        candidates = tuple(one for one in backend.networks if one.name == wanted) or backend.networks
+        shared = proxy.shared_networks(backend)
+        if any(one.name == "host" for one in (*proxy.workload.networks, *backend.networks)):
+            return candidates
+        if not shared:
+            effect = RouteEffect.UNREACHABLE if backend.networks else RouteEffect.IGNORED
+            problems.append(checks.no_shared_network(self._snapshot, proxy, backend, wanted, label, effect))
+        elif foreign := [one.name for one in candidates if one not in shared]:
+            fix = backend.relabel({label: shared[0].name}) if source.swarm else ""
+            only = f"{proxy.name} reaches it only on {listing([one.name for one in shared])}"
+            if len(candidates) == 1:
+                message = f"{proxy.name} is told to connect to {backend.name} on {wanted}, but is not on that network."
+                effect, summary = RouteEffect.UNREACHABLE, "wrong network"
+            else:
+                why = f"it is not on {wanted}" if wanted else f"it lacks the label {label}"
+                message = (
+                    f"{proxy.name} picks any network of {backend.name}, because {why}, "
+                    f"and cannot reach it on {listing(foreign)}."
+                )
+                effect, summary = RouteEffect.UNRELIABLE, "ambiguous network"
+            certain = proxy.settings is not None or len(candidates) == 1
+            problems.append(
+                problem(FaultCause.PROXY_NETWORK, backend, summary, message, fix, only, effect=effect, certain=certain)
+            )
+        return candidates
+
+
+def _relabel(source: _Source, router: str, option: str, value: str) -> str:
+    return source.owner.relabel({f"traefik.http.routers.{router}.{option}": value}) if value and source.swarm else ""
+
+
+def _normalized(name: str) -> str:
+    return "-".join(re.findall(r"[^\W_]+", name))
+
+
+def _items(text: str) -> tuple[str, ...]:
+    return tuple(filter(None, map(str.strip, text.split(","))))
+
+
+def _number(text: str) -> int:
+    return int(text) if re.fullmatch(r"[0-9]{1,5}", text) and int(text) < 65536 else 0

@@ -1,0 +1,105 @@
+"""Reads the Traefik labels of one service or container. One invalid label makes Traefik ignore all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from difflib import get_close_matches
+
+from backends.faults.fault import FaultCause
+from backends.proxy.model import RouteProblem, Workload, problem
+
+#: The valid next parts of a label's key, by the parts before them. ``*`` is a name. Other parts are not checked.
+_FIELDS = {
+    "": "enable http tcp udp tls docker swarm",
+    "docker": "network lbswarm allownonrunning",
+    "swarm": "network lbswarm",
+    "http": "routers services middlewares serverstransports",
+    "http.routers.*": "rule rulesyntax entrypoints middlewares service priority tls observability parentrefs",
+    "http.routers.*.tls": "certresolver options domains",
+    "http.services.*": "loadbalancer weighted mirroring failover highestrandomweight middlewares",
+    "http.services.*.loadbalancer": (
+        "server sticky healthcheck passivehealthcheck passhostheader responseforwarding serverstransport strategy"
+    ),
+    "http.services.*.loadbalancer.server": "port scheme url weight preservepath",
+}
+_BOOLEANS = ("1", "t", "T", "true", "True", "TRUE", "0", "f", "F", "false", "False", "FALSE")
+
+
+@dataclass(slots=True)
+class TraefikLabels:
+    """Labels with their misspellings corrected. Keys are in lower case, and lack ``traefik.``."""
+
+    values: dict[str, str] = field(default_factory=dict)
+    spelling: dict[str, str] = field(default_factory=dict)
+    """The names of routers, services and middlewares as written, by their lower-case form."""
+    problems: list[RouteProblem] = field(default_factory=list)
+
+    def group(self, kind: str) -> dict[str, dict[str, str]]:
+        """Returns the options of each HTTP router, service or middleware by name."""
+        groups: dict[str, dict[str, str]] = {}
+        for key, value in self.values.items():
+            if key.startswith(f"http.{kind}.") and key.count(".") > 2:
+                _, _, name, option = key.split(".", 3)
+                groups.setdefault(self.spelling[name], {})[option] = value
+        return groups
+
+    def has(self, *prefixes: str) -> bool:
+        return any(key.startswith(prefixes) for key in self.values)
+
+
+def traefik_only(labels: Mapping[str, str]) -> dict[str, str]:
+    return {key: value for key, value in labels.items() if key[:8].lower() == "traefik."}
+
+
+def read_labels(owner: Workload, labels: Mapping[str, str]) -> TraefikLabels:
+    found = TraefikLabels()
+    misspelled: dict[str, str] = {}
+    for key, value in sorted(traefik_only(labels).items()):
+        parts, unknown = _corrected(key.split(".")[1:])
+        name = ".".join(parts).lower()
+        if unknown and len(parts) == 1:
+            continue  # Traefik reads only the prefixes that it knows
+        if unknown:
+            message = f"Traefik ignores {owner.name}: its label {key} has the unknown field {unknown}."
+            fix = owner.relabel({}, [key])
+            found.problems.append(
+                problem(FaultCause.INVALID_LABELS, owner, "unknown label", message, fix, certain=False)
+            )
+            continue
+        if name != key[8:].lower() or not key.startswith("traefik."):
+            misspelled[key] = ".".join(("traefik", *parts))
+        if (name == "enable" or name.endswith((".lbswarm", ".tls"))) and value not in _BOOLEANS:
+            if name.endswith(".tls") and not value:
+                value = "true"
+            else:
+                meant = "false" if value.strip("\"' ").lower() in ("no", "off", "false") else "true"
+                message = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not true or false."
+                fix, value = owner.relabel({key: meant}), meant
+                found.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix))
+        found.values[name] = value
+        if len(parts) > 2:
+            found.spelling.setdefault(parts[2].lower(), parts[2])
+    if misspelled:
+        wrong, right = next(iter(misspelled.items()))
+        fix = owner.relabel({new: labels[old] for old, new in misspelled.items()}, misspelled)
+        message = f"The label {wrong} of {owner.name} is misspelled: Traefik expects {right}."
+        found.problems.insert(0, problem(FaultCause.INVALID_LABELS, owner, "misspelled label", message, fix))
+    return found
+
+
+def _corrected(parts: list[str]) -> tuple[list[str], str]:
+    """Returns the parts of a key with near misses corrected, up to the first unknown one, and that part."""
+    result: list[str] = []
+    for part in parts:
+        path = ".".join("*" if at == 2 else one.lower() for at, one in enumerate(result))
+        valid, word = _FIELDS.get(path, "").split(), part.lower().partition("[")[0]
+        if not valid or word in valid:
+            result.append(part)
+        elif near := get_close_matches(word, valid, 1, 0.8):
+            result.append(near[0])
+        elif (path, word) == ("http.services.*.loadbalancer", "port"):
+            result += ["server", part]
+        else:
+            return [*result, part], part
+    return result, ""

@@ -1,0 +1,147 @@
+"""Turns the test results of the trace of a URL into a report."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.proxy.matching import knows_host
+from backends.state.wording import listing
+from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
+from backends.trace.url import edge, http, proxy
+from backends.trace.url.edge import Step
+from backends.trace.url.evidence import UrlEvidence
+
+
+@dataclass(frozen=True, slots=True)
+class UrlPath(TracedPath):
+    """The path of a request. Unlike a connection, it has not arrived just because a port is open."""
+
+    served: bool = False
+
+    @property
+    def verdict(self) -> TraceVerdict:
+        if self.fault is not None:
+            return TraceVerdict.BLOCKED
+        return TraceVerdict.REACHED if self.served else TraceVerdict.UNKNOWN
+
+
+def report(found: UrlEvidence) -> TraceReport:
+    client, url = found.client.name, str(found.url)
+    if denied := next((one for one in found.access if one.node_id == found.client.node_id and not one.method), None):
+        message = f"Cannot request {url} from {client}: {denied.reason}"
+        return TraceReport(client, url, message, (UrlPath(client, url, ()),), nodes=found.access)
+    before = [edge.check_name(found), *([edge.check_outside(found)] if found.outside else [])]
+    inside = _inside_steps(found)
+    outer, inner = next((fault for _, fault in before if fault), None), _root_fault(found, inside)
+    last = before[-1][0] if found.outside else inside[-1][0]
+    served = bool(found.addresses) and last.result is HopResult.PASS and last.name in (edge.OUTSIDE, proxy.RESPONSE)
+    fault = _cause(found, outer, inner)
+    served = served and fault is None
+    remarks = list(edge.edge_remarks(found))
+    if served:
+        remarks += [*([inner] if inner is not None and _is_ours(found) else []), *proxy.proxy_remarks(found)]
+    hops = _hops(before, inside, inner, served=served)
+    target = f"{found.backend.name}:{found.backend_port}" if found.backend is not None and found.backend_port else url
+    return TraceReport(
+        client,
+        url,
+        fault.message if fault is not None else _summary(found, hops, served=served),
+        (UrlPath(client, target, hops, fault, served),),
+        _impact(found, fault, outer, inner, inside),
+        nodes=found.access,
+        remarks=tuple(dict.fromkeys(remarks)),
+    )
+
+
+def _inside_steps(found: UrlEvidence) -> list[Step]:
+    steps, response = [edge.check_published(found)], found.response
+    if steps[0][0].result is not HopResult.PASS:
+        hops = found.to_front.first.hops if found.to_front is not None else ()
+        return [*steps, *((one, None) for one in hops if one.name != edge.PUBLISHED)]
+    if response is None:
+        return [*steps, edge.unknown(proxy.RESPONSE, f"the request could not be sent from {found.client.name}")]
+    if found.url.tls:
+        steps.append(edge.check_tls(found, response))
+    if response.failed != "tls" or proxy.is_unrouted(found, response):
+        steps += proxy.proxy_steps(found, response)
+    return steps
+
+
+def _root_fault(found: UrlEvidence, steps: list[Step]) -> NetworkFault | None:
+    """Returns the first fault in the swarm, except that a missing route explains a missing certificate."""
+    faults = {hop.name: fault for hop, fault in reversed(steps) if fault is not None}
+    certificate = found.response.certificate if found.response is not None else None
+    # Behind a load balancer or CDN, the client never sees this certificate.
+    if found.outside or (proxy.ROUTE in faults and not (certificate and certificate.covers)):
+        faults.pop(edge.TLS, None)
+    return next((fault for hop, fault in steps if fault is not None and hop.name in faults), None)
+
+
+def _is_ours(found: UrlEvidence) -> bool:
+    """Returns whether the swarm is known to be meant to serve the URL's host."""
+    return knows_host(found.routes, found.url.host) or (found.proxy is None and found.dialled is not None)
+
+
+def _cause(found: UrlEvidence, outer: NetworkFault | None, inner: NetworkFault | None) -> NetworkFault | None:
+    """Chooses between a fault before the swarm and one in it."""
+    if not found.outside:
+        # Users may resolve a name that the client does not.
+        return inner if outer is None or (inner is not None and knows_host(found.routes, found.url.host)) else outer
+    relayed, direct = found.outside_response, found.response
+    if relayed is None or inner is None or http.is_served(relayed) or relayed.failed in ("tls", "certificate"):
+        return outer
+    same = direct is not None and (relayed.status, relayed.failed) == (direct.status, direct.failed)
+    return inner if same or (_is_ours(found) and (relayed.status >= 500 or relayed.failed)) else outer
+
+
+def _hops(before: list[Step], inside: list[Step], inner: NetworkFault | None, *, served: bool) -> tuple[TraceHop, ...]:
+    """Returns the hops. A failed hop in the swarm is unknown if it did not stop the request, or follows the cause."""
+    hops, explained = [hop for hop, _ in before], False
+    for hop, fault in inside:
+        if hop.result is HopResult.FAIL and (served or (explained and hop.name != proxy.RESPONSE)):
+            hop = replace(hop, result=HopResult.UNKNOWN)
+        elif explained and hop.name == proxy.RESPONSE and hop.result is HopResult.UNKNOWN and not served:
+            hop = TraceHop(hop.name, HopResult.FAIL, hop.evidence.partition("; ")[0])
+        explained = explained or (fault is not None and fault is inner and fault.cause is not FaultCause.CERTIFICATE)
+        hops.append(hop)
+    return tuple(hops)
+
+
+def _summary(found: UrlEvidence, hops: tuple[TraceHop, ...], *, served: bool) -> str:
+    response = found.outside_response if found.outside else found.response
+    if served and response is not None:
+        server = found.backend if found.forwarding.address else found.front
+        by = found.outside or (server.name if server is not None else found.place(found.entry))
+        follow = " Redirects are not followed." if http.redirect(found.url, response) else ""
+        return f"{found.url} {http.outcome(found.url, response)}, from {by}.{follow}"
+    order = (edge.NAME, edge.OUTSIDE, edge.PUBLISHED, *([proxy.ROUTE] if response and response.status == 404 else []))
+    open_questions = {one.name: one for one in reversed(hops) if one.result is HopResult.UNKNOWN}
+    hop = next(
+        (open_questions[name] for name in (*order, proxy.RESPONSE, edge.TLS) if name in open_questions), hops[-1]
+    )
+    return f"Cannot determine whether or why {found.url} fails: {hop.evidence}."
+
+
+def _impact(
+    found: UrlEvidence,
+    fault: NetworkFault | None,
+    outer: NetworkFault | None,
+    inner: NetworkFault | None,
+    inside: list[Step],
+) -> str:
+    """Says what else is wrong with the URL, or how far it works."""
+    if fault is None:
+        return ""
+    later = [
+        one for hop, one in inside if one is not None and fault.cause is FaultCause.CERTIFICATE and hop.name != edge.TLS
+    ]
+    if other := next((one for one in (outer, inner, *later) if one is not None and one is not fault), None):
+        return other.message.removesuffix(".")
+    if found.response is not None and http.is_served(found.response) and inside[-1][0].result is HopResult.PASS:
+        how = f"on {found.place(found.entry)}" if fault is outer else "apart from that"
+        return f"{how}, {inside[-1][0].evidence}"
+    working = [found.place(one) for one, result in found.connected.items() if result == "open" and one in found.nodes]
+    if working and found.connected.get(found.entry) != "open":
+        return f"port {found.url.port} is open on {listing(working)}"
+    return found.to_backend.impact if found.to_backend is not None and fault is found.to_backend.fault else ""

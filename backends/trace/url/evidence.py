@@ -1,0 +1,146 @@
+"""What the trace of a URL observed, and the lookups that relate its addresses to services."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from backends.model import Key, Kind, Network, Snapshot
+from backends.probe.probes import NodeAccess
+from backends.probe.responses import ConnectResult, LookupResult
+from backends.probe.web import Forwarding, WebResponse
+from backends.proxy.matching import chosen_route
+from backends.proxy.model import Proxy, Route
+from backends.proxy.rules import RoutedRequest
+from backends.state.relations import relations
+from backends.trace.ends import TraceEnd, TraceEndpoint
+from backends.trace.report import TraceReport
+from backends.trace.url.address import TracedUrl
+
+
+@dataclass(frozen=True, slots=True)
+class AddressOwner:
+    """The service or standalone container that has an address."""
+
+    key: Key
+    network: Network | None
+    task: Key | None = None
+    """``None`` for a virtual IP or a standalone container."""
+
+
+@dataclass(slots=True)
+class UrlEvidence:
+    """Raw results of the trace of a URL. A test that did not run is ``None`` or absent."""
+
+    snapshot: Snapshot
+    url: TracedUrl
+    client: TraceEndpoint
+    access: tuple[NodeAccess, ...] = ()
+    lookup: LookupResult | None = None
+    addresses: tuple[str, ...] = ()
+    """The addresses of the URL's host."""
+    nodes: dict[str, str] = field(default_factory=dict)
+    """Node IDs by address."""
+    connected: dict[str, str] = field(default_factory=dict)
+    """The result of connecting from the client to the URL's port, by address."""
+    outside: str = ""
+    """The address that the client uses, if it is not in the swarm."""
+    outside_response: WebResponse | None = None
+    entry: str = ""
+    """The address in the swarm to which the request is sent."""
+    response: WebResponse | None = None
+    front: TraceEnd | None = None
+    """The service or container behind ``entry``: a proxy, or the server itself."""
+    front_port: int = 0
+    proxy: Proxy | None = None
+    """Set if the labels of ``front`` are understood."""
+    routes: list[Route] = field(default_factory=list)
+    forwardings: dict[str, Forwarding] = field(default_factory=dict)
+    """What each container of ``front`` did during the request, by name."""
+    sender: TraceEndpoint | None = None
+    """The container of ``front`` that handled the request, or else the first."""
+    dialled: ConnectResult | None = None
+    """The connection on which ``sender`` forwarded the request, or tried to."""
+    backend: TraceEnd | None = None
+    backend_port: int = 0
+    backend_connections: dict[tuple[str, str], ConnectResult] = field(default_factory=dict)
+    """Connection tests by the names of the containers of the proxy and of the backend."""
+    backend_response: WebResponse | None = None
+    """The backend's response to the same request from the proxy's network namespace."""
+    to_front: TraceReport | None = None
+    to_backend: TraceReport | None = None
+    log: tuple[str, ...] = ()
+    """Recent errors in the log of ``front``."""
+
+    @property
+    def request(self) -> RoutedRequest:
+        return RoutedRequest(self.url.host, self.url.path, self.url.query, self.url.tls, self.front_port)
+
+    @property
+    def route(self) -> Route | None:
+        """The route that the labels select, unless the request was seen to go to another service."""
+        route = chosen_route(self.routes, self.request)
+        if route is not None and route.backend is not None and self.forwarding.address:
+            owner = address_owner(self.snapshot, self.forwarding.address, self.sender)
+            return route if owner is None or owner.key == route.backend.key else None
+        return route
+
+    @property
+    def forwarding(self) -> Forwarding:
+        return next((one for one in self.forwardings.values() if one.address), Forwarding())
+
+    @property
+    def watched(self) -> bool:
+        """True if every container that can have received the request was watched."""
+        return self.front is not None and 0 < len(self.forwardings) == len(self.front.endpoints)
+
+    def node_name(self, node_id: str) -> str:
+        return relations(self.snapshot).node_names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
+
+    def place(self, address: str) -> str:
+        """Returns the name of the node that has an address, or else the address."""
+        return self.node_name(self.nodes[address]) if address in self.nodes else address
+
+
+def node_addresses(snapshot: Snapshot) -> dict[str, str]:
+    """Returns the ID of each node by its address, the connected node first."""
+    found = {} if snapshot.nodes else {"127.0.0.1": snapshot.node_id}
+    for node in sorted(
+        snapshot.nodes.values(), key=lambda one: (one.id != snapshot.node_id, one.state != "ready", one.name)
+    ):
+        engine = snapshot.engine if node.id == snapshot.node_id else snapshot.engines.get(node.id)
+        address = (engine.swarm.node_addr if engine is not None else "") or node.address
+        if address not in ("", "0.0.0.0"):
+            found.setdefault(address, node.id)
+    return found
+
+
+def publisher(snapshot: Snapshot, port: int, node_id: str | None) -> tuple[Key, int] | None:
+    """Returns what publishes a TCP port on a node, or on any for ``None``, and the port in its container."""
+    for one in relations(snapshot).ports:
+        if (one.port, one.protocol) == (port, "tcp") and (
+            node_id is None or not one.node_ids or node_id in one.node_ids
+        ):
+            return Key(Kind.SERVICE, one.service_id) if one.service_id else Key(
+                Kind.CONTAINER, one.container_id
+            ), one.target
+    return None
+
+
+def address_owner(snapshot: Snapshot, address: str, seen_from: TraceEndpoint | None) -> AddressOwner | None:
+    """Returns what has an address on a Docker network. Bridge networks count only on the node of ``seen_from``."""
+    for task in snapshot.tasks.values():
+        for one in task.networks if not task.is_over else ():
+            if any(text.partition("/")[0] == address for text in one.addresses):
+                network = snapshot.networks.get(one.network_id)
+                if task.service_id in snapshot.services:
+                    return AddressOwner(Key(Kind.SERVICE, task.service_id), network, task.key)
+                return AddressOwner(task.key, network)
+    for service in snapshot.services.values():
+        for virtual in service.virtual_ips:
+            if virtual.address.partition("/")[0] == address:
+                return AddressOwner(service.key, snapshot.networks.get(virtual.network_id))
+    for container in relations(snapshot).containers_on(seen_from.node_id) if seen_from is not None else ():
+        for attachment in container.networks:
+            if address in (attachment.ipv4, attachment.ipv6):
+                return AddressOwner(container.key, snapshot.networks.get(attachment.network_id))
+    return None

@@ -1,0 +1,80 @@
+"""Judges an HTTP response and its certificate."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from http import HTTPStatus
+from urllib.parse import urljoin
+
+from backends.probe.web import ServerCertificate, WebResponse
+from backends.state.wording import duration, listing
+from backends.trace.url.address import TracedUrl, parse_url
+
+#: Seconds that a server has to respond.
+RESPONSE_SECONDS = 5.0
+
+
+def is_served(response: WebResponse | None) -> bool:
+    """Returns whether a response is a page, a redirect or a request to log in."""
+    return response is not None and not response.failed and (response.status < 400 or response.status == 401)
+
+
+def status_text(status: int) -> str:
+    with suppress(ValueError):
+        return f"{status} {HTTPStatus(status).phrase}"
+    return str(status)
+
+
+def redirect(url: TracedUrl, response: WebResponse) -> TracedUrl | None:
+    """Returns the target of a redirect, if it is a URL that can be shown."""
+    with suppress(ValueError):
+        if 300 <= response.status < 400 and response.location:
+            target = parse_url(urljoin(f"{url.scheme}://{url.authority}{url.target}", response.location))
+            return None if isinstance(target, str) else target
+    return None
+
+
+def loops(url: TracedUrl, response: WebResponse) -> bool:
+    """Returns whether the URL redirects to itself. With a cookie, the next response may differ."""
+    return redirect(url, response) == url and not response.sets_cookie
+
+
+def outcome(url: TracedUrl, response: WebResponse) -> str:
+    """Describes a response as the rest of a sentence about the server: ``responds with 200 OK``."""
+    if response.failed == "certificate":
+        return "was not sent the request, as its certificate could not be verified"
+    if response.failed == "body":
+        how = "stalls" if response.error == "timed out" else "breaks off"
+        return f"responds with {status_text(response.status)}, but the body {how} after {response.received} bytes"
+    if response.failed == "response" and response.error == "timed out":
+        return f"accepts the connection, but does not respond within {RESPONSE_SECONDS:g} s"
+    if response.failed:
+        stage = {"connect": "accept the connection", "tls": "complete the TLS handshake"}.get(
+            response.failed, "respond"
+        )
+        return f"does not {stage}: {response.error}"
+    target = redirect(url, response)
+    where = " to the same URL" if target == url else f" to {target}" if target else ""
+    return f"responds with {status_text(response.status)}{where}"
+
+
+def certificate_problem(host: str, certificate: ServerCertificate) -> str:
+    """Says what is wrong with a certificate, as the rest of a sentence about it; empty if nothing is known to be."""
+    if certificate.subject == "TRAEFIK DEFAULT CERT":
+        return f"is Traefik's default one: Traefik has none for {host}"
+    if certificate.ends < certificate.now:
+        return f"expired on {date(certificate.ends)}, {duration(certificate.now - certificate.ends)} ago"
+    if certificate.starts > certificate.now:
+        return f"is not valid before {date(certificate.starts)}, and the client's date is {date(certificate.now)}"
+    if not certificate.covers:
+        return f"is for {listing(certificate.names)}, not for {host}" if certificate.names else "lists no host names"
+    if "local issuer" in certificate.chain:
+        return f"is signed by {certificate.issuer}, which the client does not trust, or an intermediate is missing"
+    if "expired" in certificate.chain:
+        return "is signed by a certificate that has expired"
+    return f"is not trusted: {certificate.chain}" if certificate.chain not in ("", "trusted") else ""
+
+
+def date(seconds: float) -> str:
+    return time.strftime("%Y-%m-%d", time.gmtime(seconds))

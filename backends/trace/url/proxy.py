@@ -1,0 +1,299 @@
+"""The hops of a URL from the proxy's route to the backend's response.
+
+A problem in the labels is a cause only if the response and the proxy's connections agree with it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from ipaddress import ip_address
+
+from backends.change.network.subnets import read
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.probe.web import WebResponse
+from backends.proxy.matching import chosen_route, ignored_route, no_route
+from backends.proxy.model import TRAEFIK, Proxy, RouteEffect
+from backends.proxy.traefik import refresh_seconds
+from backends.quoting import command_line
+from backends.state.wording import listing, plural
+from backends.trace.report import PORT, HopResult, TraceHop
+from backends.trace.url import http
+from backends.trace.url.edge import Step, failed, fault_of, passed, refuses_name, unknown
+from backends.trace.url.evidence import UrlEvidence, address_owner
+
+ROUTE, NETWORK, BACKEND_PORT, BACKEND, RESPONSE = "route", "proxy network", "backend port", "backend", "response"
+#: Hops of the trace from the proxy to the backend that the hops here replace, or that a proxy does not take.
+_REPLACED = frozenset({"network", "name", "client", PORT})
+#: Causes that cannot affect a proxy that connects to an address.
+_CLIENT_CAUSES = frozenset(
+    {
+        FaultCause.NAME_NOT_FOUND,
+        FaultCause.DNS_BROKEN,
+        FaultCause.RESOLV_CONF,
+        FaultCause.FOREIGN_NAME,
+        FaultCause.AMBIGUOUS_NAME,
+        FaultCause.CACHED_ADDRESS,
+        FaultCause.OTHER_NETWORK_ADDRESS,
+        FaultCause.HTTP_PROXY,
+        FaultCause.IDLE_TIMEOUT,
+    }
+)
+_SOCKET = "/var/run/docker.sock"
+
+
+def proxy_steps(found: UrlEvidence, response: WebResponse) -> Iterator[Step]:
+    if found.proxy is not None or found.dialled is not None:
+        yield _check_route(found, response)
+    if found.backend is not None and not is_unrouted(found, response):
+        yield _check_network(found, response)
+        yield _check_port(found, response)
+        yield from _path(found, response)
+        yield _check_backend(found, response)
+    elif found.proxy is None and found.to_front is not None and found.to_front.fault is None:
+        hops = found.to_front.first.hops
+        yield from ((hop, None) for hop in hops if hop.name not in (*_REPLACED, "published"))
+    yield _check_response(found, response)
+
+
+def is_unrouted(found: UrlEvidence, response: WebResponse) -> bool:
+    """Returns whether the response is the proxy's own for a request without a route."""
+    if found.proxy is None or found.forwarding.address:
+        return False
+    route = found.route
+    if found.proxy.kind != TRAEFIK:
+        is_empty = (response.status, response.received) == (200, 0) and found.watched
+        return route is None and (is_empty or refuses_name(response))
+    if response.status != 404 or not response.go_not_found:
+        return False
+    direct = found.backend_response
+    # A backend in Go sends the same text.
+    return route is None or (found.watched and route.scheme == "http") or (direct is not None and direct.status != 404)
+
+
+def _is_gateway_error(found: UrlEvidence, response: WebResponse) -> bool:
+    """Returns whether the proxy got no response from the backend."""
+    return not found.forwarding.status and (response.status in (500, 502, 503, 504) or response.failed == "response")
+
+
+def _front(found: UrlEvidence) -> str:
+    return found.front.name if found.front is not None else found.place(found.entry)
+
+
+def _check_route(found: UrlEvidence, response: WebResponse) -> Step:
+    proxy, route, dialled = found.proxy, found.route, found.dialled
+    if proxy is not None and is_unrouted(found, response):
+        if route is None:
+            return failed(ROUTE, no_route(proxy, found.routes, found.request))
+        if fault := _provider_fault(found, proxy):
+            return failed(ROUTE, fault)
+        why = _stale(found) or ("its static configuration could not be read" if proxy.settings is None else "")
+        text = f"the labels of {route.owner.name} match, but {proxy.name} does not have the router {route.name}"
+        return unknown(ROUTE, f"{text}; {why}" if why else text, *found.log[-2:])
+    ignored = ignored_route(found.routes, found.request)
+    problem = ignored.having(RouteEffect.IGNORED) if ignored is not None else None
+    if problem is not None and problem.certain and response.status == 404 and route is not None:
+        return failed(ROUTE, problem.fault)  # a more general route took the request
+    if route is not None and (dialled is not None or route.matches(found.request)):
+        target = f"{route.backend.name}:{route.port or found.backend_port}" if route.backend else route.upstream
+        via = [f"middlewares: {listing(route.middlewares)}"] if route.middlewares else []
+        return passed(ROUTE, f"{route.name}: {route.rule_text} → {target}", *via)
+    if dialled is None:
+        return unknown(ROUTE, f"no label of a service is known to match; {_front(found)} may have other routes")
+    text = f"{found.backend.name if found.backend is not None else dialled.host}:{dialled.port}"
+    if found.backend is None and dialled.result != "open" and _is_gateway_error(found, response):
+        return _unowned(found, text)
+    return passed(
+        ROUTE, f"{_front(found)} was seen to {'forward it' if dialled.result == 'open' else 'connect'} to {text}"
+    )
+
+
+def _unowned(found: UrlEvidence, target: str) -> Step:
+    """Judges a failed connection of the proxy to an address that no service or container has."""
+    assert found.dialled is not None
+    assert found.front is not None
+    front, address = found.front, ip_address(found.dialled.host)
+    for network in front.networks if found.proxy is None else ():
+        if network.is_swarm and any(
+            (subnet := read(text)) is not None and address in subnet for text in network.subnets
+        ):
+            message = f"{front.name} connects to {target}, which no task or service on {network.name} has."
+            fix = command_line("docker service update --force", front.name) if front.service is not None else ""
+            hint = "proxies such as nginx resolve a name only when they start"
+            return failed(ROUTE, fault_of(found, FaultCause.CACHED_ADDRESS, message, hint, fix=fix))
+    if found.dialled.result != "refused":
+        return unknown(ROUTE, f"{front.name} connects to {target}, which does not respond", *found.log[-2:])
+    hint = "in a container, that address is the container itself" if address.is_loopback else ""
+    message = f"{front.name} connects to {target}, which refuses the connection."
+    return failed(ROUTE, fault_of(found, FaultCause.NOT_LISTENING, message, hint))
+
+
+def _provider_fault(found: UrlEvidence, proxy: Proxy) -> NetworkFault | None:
+    """Returns a fault if Traefik's log says that it cannot read the swarm."""
+    errors = [one for one in found.log if "Provider error" in one or "Provider connection error" in one]
+    if not errors or _stale(found):
+        return None
+    fix, why, line = "", "", errors[-1]
+    service = found.snapshot.services.get(proxy.workload.key.id)
+    if "not a swarm manager" in line:
+        fix, why = proxy.workload.update("--constraint-add", "node.role==manager"), ": it runs on a worker"
+    elif "client version" in line:
+        why = ": it is too old for this engine's API, and needs an upgrade"
+    elif (
+        _SOCKET in line
+        and service is not None
+        and not any(one.target.endswith("docker.sock") for one in service.mounts)
+    ):
+        mount = f"type=bind,source={_SOCKET},target={_SOCKET},readonly"
+        fix, why = proxy.workload.update("--mount-add", mount), ": Docker's socket is not mounted"
+    return fault_of(found, FaultCause.NO_ROUTER, f"{proxy.name} cannot read the swarm's services{why}.", line, fix=fix)
+
+
+def _stale(found: UrlEvidence) -> str:
+    """Says that Traefik may not have seen the last change of the route's service; empty if it should have."""
+    route, proxy = found.route, found.proxy
+    service = found.snapshot.services.get(route.owner.key.id) if route is not None else None
+    if service is None or proxy is None or proxy.kind != TRAEFIK:
+        return ""
+    tasks = (one.since or 0.0 for one in found.snapshot.tasks.values() if one.service_id == service.id)
+    age, interval = time.time() - max((service.updated or 0.0, *tasks)), refresh_seconds(proxy)
+    if age > interval + 5:
+        return ""
+    return f"{service.name} changed {max(age, 0):.0f} s ago and Traefik polls every {interval} s, so trace again"
+
+
+def _sender_results(found: UrlEvidence) -> set[str]:
+    """Returns the results of the test connections from the proxy's container to the tasks that it may have used."""
+    name = found.sender.name if found.sender is not None else ""
+    results = {one.host: one.result for (source, _), one in found.backend_connections.items() if source == name}
+    dialled = found.dialled.host if found.dialled is not None else ""
+    return {results[dialled]} if dialled in results else set(results.values())
+
+
+def _check_network(found: UrlEvidence, response: WebResponse) -> Step:
+    assert found.backend is not None
+    assert found.front is not None
+    route, dialled = found.route, found.dialled
+    owner = address_owner(found.snapshot, dialled.host, found.sender) if dialled is not None else None
+    shared = [one for one in found.backend.networks if one in found.front.networks]
+    used = owner.network if owner is not None else None
+    if used is not None and dialled is not None and (used in shared or dialled.result == "open"):
+        return passed(NETWORK, f"{found.front.name} connects on {used.name}, to {dialled.host}")
+    seen = (f"it connected to {dialled.host}, on {used.name}",) if used is not None and dialled is not None else ()
+    for one in route.problems if route is not None else ():
+        if one.fault.cause is FaultCause.PROXY_NETWORK and _is_gateway_error(found, response):
+            # The firewall of a container drops its packets to the ingress network before they can be seen.
+            unseen = found.watched and route is not None and any(each.ingress for each in route.networks)
+            if not found.forwarding.address and (one.effect is RouteEffect.UNREACHABLE or seen or unseen):
+                return TraceHop(NETWORK, HopResult.FAIL, one.fault.message, (*seen, *one.fault.evidence)), one.fault
+    if seen or not shared or (route is not None and any(one not in shared for one in route.networks)):
+        return unknown(
+            NETWORK, "; ".join((*seen, f"they share {listing([one.name for one in shared]) or 'no network'}"))
+        )
+    return passed(NETWORK, f"both are on {listing([one.name for one in shared])}")
+
+
+def _check_port(found: UrlEvidence, response: WebResponse) -> Step:
+    assert found.backend is not None
+    route, results = found.route, _sender_results(found)
+    for one in route.problems if route is not None and _is_gateway_error(found, response) else ():
+        cause = one.fault.cause
+        if cause is FaultCause.NO_RUNNING_TASK or (cause is FaultCause.PORT_LABEL and results == {"refused"}):
+            return failed(BACKEND_PORT, one.fault)
+    tasks = {task for _, task in found.backend_connections}
+    closed = {task for (_, task), one in found.backend_connections.items() if one.result != "open"}
+    if results == {"open"} or found.forwarding.address:
+        count = f" on {len(tasks - closed)} of {plural(len(tasks), 'task')}" if tasks else ""
+        return passed(BACKEND_PORT, f"port {found.backend_port} is open{count}")
+    return unknown(BACKEND_PORT, f"port {found.backend_port}: {listing(sorted(results)) or 'not tested'}")
+
+
+def _path(found: UrlEvidence, response: WebResponse) -> Iterator[Step]:
+    """Yields the hops from the proxy to the backend. Their fault counts only if it explains the response."""
+    if found.to_backend is None:
+        return
+    fault, dialled = found.to_backend.fault, found.dialled
+    no_connection = dialled.result != "open" if dialled is not None else "open" not in _sender_results(found)
+    stalled = response.failed in ("response", "body") or response.status == 504
+    explains = stalled or (no_connection and _is_gateway_error(found, response))
+    if fault is not None and (not explains or (fault.cause in _CLIENT_CAUSES and dialled is not None)):
+        fault = None
+    for hop in found.to_backend.first.hops:
+        if hop.result is HopResult.FAIL and fault is not None:
+            yield hop, fault
+            fault = None
+        elif hop.result is not HopResult.FAIL and hop.name not in _REPLACED:
+            yield hop, None
+    if fault is not None:
+        yield failed(BACKEND_PORT, fault)
+
+
+def _check_backend(found: UrlEvidence, response: WebResponse) -> Step:
+    assert found.backend is not None
+    name, route, direct = found.backend.name, found.route, found.backend_response
+    if status := found.forwarding.status:
+        text = f"{name} responds with {http.status_text(status)}"
+        if status != response.status or status < 400 or status == 401:
+            return passed(BACKEND, text)
+        message = f"{text} itself. The route and the network work."
+        hint = f"see {command_line('docker service logs' if found.backend.service else 'docker logs', name)}"
+        return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, message, hint))
+    if direct is None:
+        why = (
+            "it got the request; no response was seen"
+            if found.forwarding.address
+            else "no request was seen to reach it"
+        )
+        return unknown(BACKEND, f"{name}: {why}")
+    text = f"{name}, asked directly, {http.outcome(found.url, direct)}"
+    is_plain = direct.failed == "tls" and direct.error != "timed out" and "alert" not in direct.error
+    if is_plain and route is not None and route.backend is not None and _is_gateway_error(found, response):
+        label, message = (
+            route.port_label[0],
+            f"{_front(found)} connects to {name} with TLS, but {name} does not use TLS.",
+        )
+        fix = route.backend.relabel({label.removesuffix("port") + "scheme": "http"}) if label.endswith(".port") else ""
+        return failed(BACKEND, fault_of(found, FaultCause.PORT_LABEL, message, text, fix=fix))
+    if direct.status >= 400 and direct.status == response.status != 401:
+        return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, f"{text}, as the proxy does."))
+    if (
+        direct.failed == "response"
+        and direct.error != "timed out"
+        and response.status == 502
+        and found.forwarding.address
+    ):
+        message = f"{name} accepts connections on port {found.backend_port}, but sends no HTTP response."
+        return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, message, direct.error))
+    return unknown(BACKEND, text) if direct.failed else passed(BACKEND, text, ms=direct.ms)
+
+
+def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
+    text = f"{_front(found)} {http.outcome(found.url, response)}"
+    if http.loops(found.url, response):
+        hint = "a server that redirects to HTTPS must honour X-Forwarded-Proto behind a proxy"
+        return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}, so browsers loop.", hint))
+    if is_unrouted(found, response):
+        return unknown(RESPONSE, f"{text}, its own response for requests without a route" if response.status else text)
+    if http.is_served(response):
+        return passed(RESPONSE, text, ms=response.ms)
+    if response.failed or response.status in (502, 503, 504) or (found.proxy and _is_gateway_error(found, response)):
+        return unknown(RESPONSE, "; ".join(filter(None, (text, _stale(found)))), *found.log[-2:])
+    route = found.route
+    hint = (
+        f"its route has the middlewares {listing(route.middlewares)}" if route is not None and route.middlewares else ""
+    )
+    return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}.", hint))
+
+
+def proxy_remarks(found: UrlEvidence) -> Iterator[NetworkFault]:
+    """Yields the problems behind the proxy that may affect other requests for the URL."""
+    for route in (chosen_route(found.routes, found.request), ignored_route(found.routes, found.request)):
+        yield from (one.fault for one in (route.problems if route is not None else ()) if one.certain)
+    closed = [f"{a} to {b} ({one.result})" for (a, b), one in found.backend_connections.items() if one.result != "open"]
+    if closed and len(closed) < len(found.backend_connections):
+        yield fault_of(
+            found, FaultCause.NO_ANSWER, f"Some requests will fail: no connection from {listing(closed, 3)}."
+        )
+    if found.to_backend is not None:
+        faults = (found.to_backend.fault, *found.to_backend.remarks)
+        yield from (one for one in faults if one is not None and one.cause not in _CLIENT_CAUSES and not closed)
