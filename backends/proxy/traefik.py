@@ -109,7 +109,7 @@ class TraefikRoutes:
         if not owner.is_service and not is_local:
             return None
         if inner and not any(".routers." in key.lower() for key in own):
-            if is_local and self._proxy.settings is not None or not owner.is_service:
+            if (is_local and self._proxy.settings is not None) or not owner.is_service:
                 labels, swarm = inner, False
             elif any(".http." in key.lower() for key in inner):
                 labels = inner | own

@@ -6,6 +6,7 @@
 #   compose-current/  Docker Compose of Debian sid (2.40 or newer), or else of Debian 13
 #   compose-old/      that of Debian 13 (2.26), which the container image has
 #   compose-5/        that of conda-forge, where micromamba is installed
+#   traefik/  Traefik 3 of conda-forge, where micromamba is installed
 # A folder that exists is kept: delete it to fetch it again.
 set -eu
 
@@ -74,4 +75,9 @@ if [ ! -x "$cache/compose-5/bin/docker-compose" ]; then
     rm -rf "$cache/compose-5"
     micromamba create -q -y -p "$cache/compose-5" --override-channels -c conda-forge --no-deps 'docker-compose=5' ||
         echo "WARNING: Compose 5 is not available (it needs micromamba); tests use Debian's versions." >&2
+fi
+if [ ! -x "$cache/traefik/bin/traefik" ]; then
+    rm -rf "$cache/traefik"
+    micromamba create -q -y -p "$cache/traefik" --override-channels -c conda-forge --no-deps 'traefik=3' ||
+        echo "WARNING: Traefik is not available (it needs micromamba); the tests that trace URLs through it are skipped." >&2
 fi

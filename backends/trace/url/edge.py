@@ -135,7 +135,7 @@ def edge_remarks(found: UrlEvidence) -> Iterator[NetworkFault]:
         message = f"Port {found.url.port} does not accept connections from {found.client.name} on {listing(closed)}."
         yield fault_of(found, FaultCause.NO_ANSWER, message)
     response = found.outside_response or found.response
-    if response is not None and (one := response.certificate) is not None:
-        if 0 < one.ends - one.now < min(_EXPIRES_SOON, (one.ends - one.starts) / 3):
-            message = f"The certificate for {found.url.host} expires in {duration(one.ends - one.now)}."
-            yield fault_of(found, FaultCause.CERTIFICATE, message)
+    one = response.certificate if response is not None else None
+    if one is not None and 0 < one.ends - one.now < min(_EXPIRES_SOON, (one.ends - one.starts) / 3):
+        message = f"The certificate for {found.url.host} expires in {duration(one.ends - one.now)}."
+        yield fault_of(found, FaultCause.CERTIFICATE, message)

@@ -99,10 +99,12 @@ class UrlTester:
     async def _find_addresses(self, node_id: str) -> None:
         """Recognizes a node's other addresses, such as its public one."""
         state = await self._cluster.inside.request(node_id, responses.NodeNetState, "node", timeout=1.0)
-        for address in self._found.addresses if state is not None else ():
-            if state and any(one.has_address(address) for one in state.interfaces if one.name != "lo"):
-                if node_id == self._found.client.node_id or address not in self._found.nodes:
-                    self._found.nodes[address] = node_id
+        found, interfaces = self._found, [one for one in state.interfaces if one.name != "lo"] if state else []
+        for address in found.addresses:
+            # The addresses of Docker's bridges are the same on every node.
+            is_new = node_id == found.client.node_id or address not in found.nodes
+            if is_new and any(one.has_address(address) for one in interfaces):
+                found.nodes[address] = node_id
 
     def _is_in_swarm(self, address: str) -> bool:
         found = self._found

@@ -1,0 +1,58 @@
+"""Real Traefik in a lab, with a certificate authority that the manager trusts."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+
+from tests.certificates import Authority
+from tests.lab.engines import cache_folder
+from tests.lab.images import BOX, libraries, which
+from tests.lab.lab import Lab
+
+NETWORK = "public"
+ARGUMENTS = (
+    "--providers.swarm.exposedByDefault=false",
+    "--providers.swarm.refreshSeconds=1",
+    "--providers.providersThrottleDuration=100ms",
+    "--providers.file.filename=/tls.yml",
+    "--entryPoints.web.address=:80",
+    "--entryPoints.websecure.address=:443",
+)
+SOCKET = "--mount=type=bind,source=/var/run/docker.sock,target=/var/run/docker.sock"
+
+
+def program() -> Path | None:
+    """Traefik, if it has been fetched."""
+    path = cache_folder() / "traefik/bin/traefik"
+    return path if path.exists() else None
+
+
+def image_options(lab: Lab) -> tuple[str, ...]:
+    """Returns the last options of ``service create`` for Traefik. It is mounted, as an image would take 270 MB a node."""
+    path = program()
+    assert path is not None
+    tag = "traefik:v" + subprocess.check_output([path, "version"], text=True).split()[1]
+    for node in lab.engines:
+        node.docker("tag", BOX, tag)
+    files = {path: "/traefik"} | {Path(one).resolve(): one for one in libraries(which("bash"))}  # has the loader
+    mounts = (f"--mount=type=bind,source={source},target={target},readonly" for source, target in files.items())
+    return (*mounts, "--entrypoint=/traefik", tag)
+
+
+def start(lab: Lab, authority: Authority, certificates: Iterable[str]) -> None:
+    """Starts the service ``proxy`` on the manager, on the ports 80 and 443 of every node."""
+    manager, files = lab.manager, {f"site{n}.pem": pem for n, pem in enumerate(certificates)}
+    manager.run("sh", "-c", "mkdir -p /etc/ssl/certs; cat >/etc/ssl/certs/ca-certificates.crt", stdin=authority.pem)
+    manager.docker("network", "create", "-d", "overlay", NETWORK)
+    for name, pem in files.items():
+        manager.docker("secret", "create", name, "-", stdin=pem)
+    entries = ", ".join(f"{{certFile: /run/secrets/{name}, keyFile: /run/secrets/{name}}}" for name in files)
+    manager.docker("config", "create", "tls.yml", "-", stdin=f"tls: {{certificates: [{entries}]}}")
+    manager.docker(
+        *("service", "create", "-d", "--no-resolve-image", "--name=proxy", f"--network={NETWORK}", "--config=tls.yml"),
+        *("--constraint=node.role==manager", "-p80:80", "-p443:443", SOCKET, *(f"--secret={name}" for name in files)),
+        *image_options(lab),
+        *ARGUMENTS,
+    )

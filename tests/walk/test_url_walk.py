@@ -1,0 +1,202 @@
+"""Tracing URLs through real Traefik: each fault is injected, diagnosed, fixed with the suggested command, and reached."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+
+from tests.certificates import Authority
+from tests.lab import lab as labs
+from tests.lab import traefik
+from tests.lab.engine_api import TIMEOUT, wait_for
+from tests.lab.fixtures import require_lab
+from tests.lab.images import BOX
+from tests.lab.lab import Lab
+from tests.lab.spec import LabSpec, NodeSpec
+
+pytestmark = pytest.mark.lab
+slow = pytest.mark.skipif(not os.environ.get("DNET_SLOW"), reason="set DNET_SLOW=1")
+ROOT = Path(__file__).parents[2]
+NODES = (NodeSpec("manager1", role="manager"), NodeSpec("worker1"))
+ENABLE = "-l traefik.enable=true"
+RULE = "-l 'traefik.http.routers.NAME.rule=Host(`NAME.lab.test`)'"
+PORT = "-l traefik.http.services.NAME.loadbalancer.server.port=80"
+PUBLIC = "--network=public"
+HEALTHY = f"{PUBLIC} {ENABLE} {RULE} {PORT}"
+ROUTER = "-l traefik.http.routers.NAME"
+
+
+class Site(NamedTuple):
+    """The options of a service with a fault. ``NAME`` stands for the service's name."""
+
+    options: str
+    cause: str
+    scheme: str = "http"
+
+
+SITES = {
+    "wrongport": Site(HEALTHY.replace("port=80", "port=8080"), "port-label"),
+    "misplaced": Site(HEALTHY.replace("-l ", "--container-label "), "misplaced-labels"),
+    "apart": Site(HEALTHY.replace(PUBLIC, "--network=back"), "proxy-network"),
+}
+MORE_SITES = {
+    "noport": Site(f"{PUBLIC} {ENABLE} {RULE}", "port-label"),
+    "textport": Site(HEALTHY.replace("port=80", "port=8080:80"), "port-label"),
+    "scheme": Site(f"{HEALTHY} {PORT.replace('port=80', 'scheme=https')}", "port-label"),
+    "othernet": Site(f"{HEALTHY} --network=back -l traefik.docker.network=back", "proxy-network"),
+    "nonet": Site(HEALTHY.replace(PUBLIC, ""), "proxy-network"),
+    "notenabled": Site(f"{PUBLIC} {RULE} {PORT}", "no-router"),
+    "disabled": Site(HEALTHY.replace("=true", "=false"), "no-router"),
+    "hosttypo": Site(HEALTHY.replace("`NAME.lab", "`hostypo.lab"), "no-router"),
+    "notls": Site(HEALTHY, "no-router", "https"),
+    "onlyweb": Site(f"{HEALTHY} {ROUTER}.entrypoints=web {ROUTER}.tls=true", "no-router", "https"),
+    "quotes": Site(
+        f"""{PUBLIC} {ENABLE} {PORT} "{ROUTER.replace(" ", "")}.rule=Host('NAME.lab.test')" """, "invalid-labels"
+    ),
+    "oldrule": Site(HEALTHY.replace("`)", "`,`www.NAME.lab.test`)"), "invalid-labels"),
+    "oldregexp": Site(HEALTHY.replace("Host(`NAME.", "HostRegexp(`{name:NAME}."), "invalid-labels"),
+    "keytypo": Site(HEALTHY.replace("loadbalancer", "loadbalance"), "invalid-labels"),
+    "capital": Site(HEALTHY.replace("traefik.enable", "Traefik.enable"), "invalid-labels"),
+    "yes": Site(HEALTHY.replace("=true", "=yes"), "invalid-labels"),
+    "unknownkey": Site(f"{HEALTHY} {ROUTER}.colour=red", "invalid-labels"),
+    "entrypoint": Site(f"{HEALTHY} {ROUTER}.entrypoints=http", "invalid-labels"),
+    "service": Site(f"{HEALTHY} {ROUTER}.service=gone", "invalid-labels"),
+    "provider": Site(
+        f"{HEALTHY} {ROUTER}.middlewares=zip@docker -l traefik.http.middlewares.zip.compress=true", "invalid-labels"
+    ),
+    "both": Site(f"{HEALTHY} -l traefik.docker.network=public -l traefik.swarm.lbswarm=false", "invalid-labels"),
+    "scaled": Site(f"{HEALTHY} --replicas=0", "no-running-task"),
+}
+
+
+@pytest.fixture(scope="module")
+def edge() -> Iterator[Lab]:
+    """Traefik on the manager. ``shop`` works, and so would ``old.test`` if its certificate had not expired."""
+    require_lab()
+    if traefik.program() is None:
+        pytest.skip("Traefik has not been fetched: run tests/lab/fetch_engines.sh with micromamba installed")
+    with labs.borrowed(LabSpec(f"url-{os.getpid()}", NODES, sample=False, nat=True)) as lab:
+        authority = Authority()
+        traefik.start(lab, authority, [authority.issue("*.lab.test"), authority.issue("old.test", days=-3)])
+        lab.manager.docker("network", "create", "-d", "overlay", "back")
+        secure = "-l 'traefik.http.routers.secure.rule=Host(`shop.lab.test`) || Host(`old.test`)'"
+        _create(
+            lab,
+            "shop",
+            f"{HEALTHY.replace('loadbalancer', 'loadBalancer')} {secure} -l traefik.http.routers.secure.tls=true",
+        )
+        for name, site in SITES.items():
+            _create(lab, name, site.options)
+        _point(lab, "old.test")
+        wait_for(lambda: _status(lab, "shop") == "200", "Traefik to route", TIMEOUT)
+        yield lab
+
+
+def _point(lab: Lab, host: str, address: str = "") -> None:
+    lab.manager.run("sh", "-c", "cat >>/etc/hosts", stdin=f"{address or lab.manager.address} {host}\n")
+
+
+def _create(lab: Lab, name: str, options: str, *command: str) -> None:
+    _point(lab, f"{name}.lab.test")
+    words = shlex.split(options.replace("NAME", name))
+    where = "--constraint=node.hostname==worker1"
+    lab.manager.docker("service", "create", "-d", "--no-resolve-image", where, "--name", name, *words, BOX, *command)
+
+
+def _status(lab: Lab, name: str, scheme: str = "http", port: int = 0) -> str:
+    """The status that an independent client gets; empty for none."""
+    script = (
+        "import http.client as c, ssl, sys; "
+        "context = ssl.create_default_context(cafile='/etc/ssl/certs/ca-certificates.crt'); "
+        f"host = '{name}.lab.test{f':{port}' if port else ''}'; "
+        f"one = c.{'HTTPSConnection(host, context=context, ' if scheme == 'https' else 'HTTPConnection(host, '}timeout=1); "
+        "one.request('GET', '/'); print(one.getresponse().status)"
+    )
+    return subprocess.run(
+        lab.manager.enter([sys.executable, "-Sc", script]), capture_output=True, text=True
+    ).stdout.strip()
+
+
+def _run(lab: Lab, *args: str) -> Any:
+    command = lab.manager.enter([sys.executable, "-m", "tui.cli", *args, "--json"], cwd=ROOT)
+    result = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert result.stdout, result.stderr
+    return json.loads(result.stdout)
+
+
+def _hops(report: dict[str, Any]) -> dict[str, str]:
+    return {hop["name"]: f"{hop['result']}: {hop['evidence']}" for hop in report["hops"]}
+
+
+def _wait_running(lab: Lab, name: str) -> None:
+    def is_complete() -> bool:
+        running, desired = (
+            lab.manager.docker("service", "ls", f"-fname={name}", "--format={{.Replicas}}").split()[0].split("/")
+        )
+        return running == desired
+
+    wait_for(is_complete, f"{name} to run", TIMEOUT)
+
+
+def _fix(lab: Lab, report: dict[str, Any]) -> None:
+    """Runs the suggested command in a shell, without waiting for the service to converge."""
+    assert report["fix"].startswith("docker service "), report
+    lab.manager.run("sh", "-c", f"{report['fix']} --detach")
+
+
+def test_healthy_url_is_followed_to_its_task(edge: Lab) -> None:
+    # WHEN a URL that works is traced
+    report = _run(edge, "trace", "https://shop.lab.test/index.html?token=hunter2")
+
+    # THEN every hop passes, and the query is not shown
+    hops = _hops(report)
+    assert (report["verdict"], report["remarks"]) == ("reached", []), report
+    assert hops["published"] == "pass: port 443 → proxy:443, open on manager1 and worker1"
+    assert hops["tls"].startswith("pass: *.lab.test, issued by Test CA")
+    assert hops["route"].endswith("→ shop:80")
+    assert hops["backend"] == "pass: shop responds with 200 OK"
+    assert "hunter2" not in json.dumps(report)
+
+
+def test_expired_certificate(edge: Lab) -> None:
+    report = _run(edge, "trace", "https://old.test/")
+
+    assert report["cause"] == "certificate"
+    assert "expired on" in report["message"]
+    assert _hops(report)["response"] == "pass: proxy responds with 200 OK"
+
+
+@pytest.mark.parametrize("name", [*SITES, *(pytest.param(name, marks=slow) for name in MORE_SITES)])
+def test_fault_is_named_and_its_fix_works(edge: Lab, name: str) -> None:
+    # GIVEN a service with a fault
+    site = (SITES | MORE_SITES)[name]
+    url = f"{site.scheme}://{name}.lab.test/"
+    if name in MORE_SITES:
+        _create(edge, name, site.options)
+    _wait_running(edge, name)
+    if name in ("wrongport", "apart", "othernet", "scheme"):
+        wait_for(lambda: _status(edge, name) != "404", "Traefik to see it", TIMEOUT)
+
+    # WHEN its URL is traced
+    report = _run(edge, "trace", url)
+
+    # THEN the cause is named
+    assert report["cause"] == site.cause, report
+
+    # WHEN the suggested command is run
+    _fix(edge, report)
+
+    # THEN the URL works
+    wait_for(lambda: _status(edge, name, site.scheme) == "200", f"{report['fix']} to take effect", TIMEOUT)
+    if os.environ.get("DNET_SLOW"):
+        print(report["seconds"], report["message"], report["fix"])
+        assert _run(edge, "trace", url)["verdict"] == "reached"
+        edge.manager.docker("service", "rm", name)
