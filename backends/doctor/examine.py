@@ -16,15 +16,28 @@ from backends.doctor import connectivity, names
 from backends.doctor.measure import Measurements, confirmed, measure
 from backends.faults import rules
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.faults.view import NetworkState, read
+from backends.faults.view import SETTLE_TIME, NetworkState, read
 from backends.model import NetworkCheckFault
 from backends.probe.one_shot import OneShotProbes
 from backends.probe.probes import NodeAccess, PrivilegeMethod
+from backends.proxy.model import Route
+from backends.proxy.reading import read_listeners, read_static_files
+from backends.proxy.routes import intended, route_faults, routes_of
+from backends.proxy.settings import proxies
 from backends.state.wording import listing
 from backends.swarm_ports import ESP, PortCheck
 
+#: Causes of broken routes of reverse proxies.
+_ROUTE_CAUSES = (
+    FaultCause.NO_ROUTER,
+    FaultCause.MISPLACED_LABELS,
+    FaultCause.INVALID_LABELS,
+    FaultCause.PORT_LABEL,
+    FaultCause.PROXY_NETWORK,
+)
 #: Causes that affect only some traffic.
 _MINOR = {
+    *_ROUTE_CAUSES,
     FaultCause.NO_COMMON_NETWORK,
     FaultCause.AMBIGUOUS_NAME,
     FaultCause.STALE_PORT_RULE,
@@ -82,6 +95,7 @@ _CHECKS: dict[str, tuple[str, *tuple[FaultCause, ...]]] = {
     "no subnets overlap": ("services", FaultCause.SUBNET_OVERLAP),
     "free addresses": ("services", FaultCause.NO_ADDRESSES),
     "dependencies share a network": ("services", FaultCause.NO_COMMON_NETWORK),
+    "proxy routes": ("routes", *_ROUTE_CAUSES),
 }
 
 
@@ -143,6 +157,8 @@ async def examine(cluster: Cluster) -> DoctorReport:
             faults = _faults(first_view, replace(first, port_checks=measured.port_checks))
         before = {fault.message for fault in faults}
         faults = [fault for fault in _faults(view, measured) if fault.message in before]
+    routes = await _routes(cluster, view)
+    faults += route_faults(routes)
     order = list(FaultCause)
     faults.sort(key=lambda one: (is_minor(one), -order.index(one.cause)))
     first_seen = {one.message: one.since for one in cluster.snapshot.network_faults}
@@ -158,13 +174,22 @@ async def examine(cluster: Cluster) -> DoctorReport:
     accesses = (_outcome(probes.outcome(one), measured) for one in view.access.values())
     return DoctorReport(
         tuple(faults),
-        tuple(_passed_checks(view, measured, {fault.cause for fault in faults})),
+        tuple(_passed_checks(view, measured, {fault.cause for fault in faults}, routes)),
         {view.name(one.node_id): one for one in sorted(accesses, key=lambda one: view.name(one.node_id))},
         port_checks,
         view.snapshot.manager_problem,
         at,
         time.monotonic() - started,
     )
+
+
+async def _routes(cluster: Cluster, view: NetworkState) -> list[Route]:
+    """Returns the routes of reverse proxies, compared with the ports on which their backends listen. Sends no HTTP."""
+    snapshot = cluster.snapshot
+    known = proxies(snapshot, await read_static_files(cluster))
+    backends = (one.backend.key for one in routes_of(snapshot, known, {}) if one.backend is not None)
+    nodes = {id for id, one in view.access.items() if one.method is not None} - view.one_shot
+    return intended(routes_of(snapshot, known, await read_listeners(cluster, backends, nodes, SETTLE_TIME)))
 
 
 def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
@@ -174,7 +199,9 @@ def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
     return access
 
 
-def _passed_checks(view: NetworkState, measured: Measurements, causes: set[FaultCause]) -> Iterator[str]:
+def _passed_checks(
+    view: NetworkState, measured: Measurements, causes: set[FaultCause], routes: Collection[Route]
+) -> Iterator[str]:
     """Returns the names of the swarm network checks that ran and found no problem."""
     available = {
         "ports": not measured.untested and measured.port_checks,
@@ -185,6 +212,7 @@ def _passed_checks(view: NetworkState, measured: Measurements, causes: set[Fault
         "nodes": view.nodes,
         "balancers": [one for one in view.balancers.values() if one.has_ipvs],
         "names": measured.names,
+        "routes": routes and all(one.proxy.settings is not None for one in routes),
         "services": not view.snapshot.manager_problem,
     }
     return (name for name, (needs, *bad) in _CHECKS.items() if available[needs] and causes.isdisjoint(bad))

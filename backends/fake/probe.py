@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_interface
 
+from backends.fake import web
 from backends.fake.endpoints import FakeEndpoint, endpoint_index
 from backends.fake.engine_json import Obj, mac
 from backends.fake.kernel import (
@@ -380,6 +381,8 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
             result |= {"addresses": ["127.0.0.1"] if name == "localhost" else addresses, "by": "hosts", "result": "ok"}
         elif addresses or name == OUTSIDE_NAME:
             result |= {"addresses": addresses or [OUTSIDE], "by": request.get("server") or _DOCKER_DNS, "result": "ok"}
+        elif public := web.public_addresses(namespace.world, name):
+            result |= {"addresses": public, "by": _DOCKER_DNS if container else "10.20.0.2", "result": "ok"}
     return {"named": results}
 
 
@@ -393,6 +396,39 @@ def _dials(namespace: _Namespace, request: Obj) -> Obj:
         tries = max(1, round(count * request["limit"] / 60))
         dials.append([remote, port, tries, tries if open_ else 0, 0])
     return {"dialled": dials, "takes": request["limit"]}
+
+
+def _connect_result(namespace: _Namespace, address: str, port: int) -> str:
+    return str(_connect(namespace, {"to": [(address, port)], "limit": 1})["connected"][0]["result"])
+
+
+def _proxied(world: World, proxy: Obj, host: str) -> web.ProxiedRequest:
+    def connect(container: Obj, address: str, port: int) -> str:
+        machine = next(one for one in world.hosts.values() if container["Id"] in one.containers)
+        return _connect_result(_Namespace.find(world, machine, container["Id"]), address, port)
+
+    return web.proxied(world, proxy, host, connect)
+
+
+def _http_get(namespace: _Namespace, request: Obj) -> Obj:
+    world, address, port = namespace.world, request["address"], request["port"]
+    if (result := _connect_result(namespace, address, port)) != "open":
+        return {"failed": "connect", "error": result}
+    proxy = web.proxy_of(world, port) if any(one.address == address for one in world.hosts.values()) else None
+    if request["tls"] and port != 443:
+        return {"failed": "tls", "error": "wrong version number"}
+    if proxy is not None and not request["tls"]:
+        return {"status": 301, "location": f"https://{request['host']}{request['target']}", "ms": 1.2}
+    return web.response(world, request, _proxied(world, proxy, request["host"]).status if proxy else 200)
+
+
+def _http_watch(namespace: _Namespace, request: Obj) -> Obj:
+    """Responds at once with what the container will do with the request for ``host``."""
+    proxy = web.proxy_of(namespace.world, 443) if request["tls"] else None
+    status, sender, dial = _proxied(namespace.world, proxy, request["host"]) if proxy else (0, "", None)
+    if dial is None or sender != request["at"]:
+        return {}
+    return {"dials": [dial]} | ({"address": dial["host"], "port": dial["port"], "status": 200} if status == 200 else {})
 
 
 def _rules(namespace: _Namespace, request: Obj) -> Obj:
@@ -413,4 +449,7 @@ _HANDLERS: dict[str, Callable[[_Namespace, Obj], Obj]] = {
     "mark": _mark,
     "rules": _rules,
     "dials": _dials,
+    "http_get": _http_get,
+    "http_watch": _http_watch,
+    "http_unwatch": lambda namespace, request: {},
 }

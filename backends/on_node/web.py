@@ -138,7 +138,7 @@ def parse_certificate(der: bytes) -> "dict[str, Any]":
     dates = []
     for tag, text in _elements(validity):
         digits = ("" if tag == 0x18 else "20" if text < b"50" else "19") + text.decode()
-        dates.append(calendar.timegm([int(digits[:4])] + [int(digits[at : at + 2]) for at in range(4, 14, 2)]))
+        dates.append(calendar.timegm((int(digits[:4]),) + tuple(int(digits[at : at + 2]) for at in range(4, 14, 2))))
     names = []
     for extensions in [content for tag, content in fields if tag == 0xA3]:
         for parts in [_elements(one) for _, one in _elements(_elements(extensions)[0][1])]:

@@ -14,7 +14,7 @@ from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from backends.probe.responses import ContainerNetState
 from backends.proxy.model import Listeners, Proxy
-from backends.proxy.settings import proxies
+from backends.proxy.settings import StaticFiles, proxies
 from backends.state.relations import relations
 
 _MAX_FILE = 256 << 10
@@ -22,8 +22,8 @@ _MAX_FILE = 256 << 10
 _TIMEOUT = 2.0
 
 
-async def read_proxies(cluster: Cluster) -> list[Proxy]:
-    """Returns the cluster's proxies, with the settings from their files. Never raises ``BackendError``."""
+async def read_static_files(cluster: Cluster) -> StaticFiles:
+    """Returns the static configuration files of the proxies that may have one. Never raises ``BackendError``."""
     snapshot, files = cluster.snapshot, dict[str, tuple[str, str] | None]()
 
     async def read(proxy: Proxy) -> None:
@@ -34,7 +34,7 @@ async def read_proxies(cluster: Cluster) -> list[Proxy]:
             pass  # its settings stay unknown
 
     await asyncio.gather(*(read(one) for one in proxies(snapshot, {}) if one.files))
-    return proxies(snapshot, files)
+    return files
 
 
 async def read_listeners(

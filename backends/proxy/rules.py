@@ -174,7 +174,7 @@ def _parse(text: str) -> Rule:
             raise ValueError(f"expected {token} before {tokens[-1] or 'its end'}")
 
     def operation(operator: str, depth: int) -> Rule:
-        operands = []
+        operands: list[Rule] = []
         while not operands or take(operator):
             operands.append(operation("&&", depth) if operator == "||" else operand(depth))
         return combined(operator, operands)

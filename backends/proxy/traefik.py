@@ -204,9 +204,10 @@ class TraefikRoutes:
             message = f"Traefik ignores {owner.name}, which has no port label: a swarm service needs {label}."
             if value:
                 message = f"The label {label} of {owner.name} is {value}, which is not a port."
-            yield problem(
-                FaultCause.PORT_LABEL, owner, "invalid port" if value else "no port label", message, fix, evidence
+            summary, effect = (
+                ("invalid port", RouteEffect.UNREACHABLE) if value else ("no port label", RouteEffect.IGNORED)
             )
+            yield problem(FaultCause.PORT_LABEL, owner, summary, message, fix, evidence, effect=effect)
 
     # -- routers ---------------------------------------------------------------------------------------------
 
@@ -318,7 +319,11 @@ class TraefikRoutes:
         visible = [one for one in defined if self._provider(one) == provider or not self._proxy.version]
         if visible:
             found = source if source in visible else min(visible, key=lambda one: len(one.problems))
-            problems += [one for one in found.problems if one not in problems and one.effect is RouteEffect.IGNORED]
+            problems += [
+                one
+                for one in found.problems
+                if one not in problems and (kind == "services" or one.effect is RouteEffect.IGNORED)
+            ]
             return found
         if provider == "docker" and self._swarm_provider == "swarm" and self._reads_containers and not defined:
             return None  # the containers of the proxy's node may not be loaded

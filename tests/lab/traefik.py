@@ -30,7 +30,7 @@ def program() -> Path | None:
 
 
 def image_options(lab: Lab) -> tuple[str, ...]:
-    """Returns the last options of ``service create`` for Traefik. It is mounted, as an image would take 270 MB a node."""
+    """Returns the last options of ``service create`` for Traefik. It is mounted: an image takes 270 MB a node."""
     path = program()
     assert path is not None
     tag = "traefik:v" + subprocess.check_output([path, "version"], text=True).split()[1]

@@ -1,4 +1,4 @@
-"""Tracing URLs through real Traefik: each fault is injected, diagnosed, fixed with the suggested command, and reached."""
+"""Tracing URLs through real Traefik: each fault is injected, diagnosed, and fixed with the suggested command."""
 
 from __future__ import annotations
 
@@ -113,13 +113,16 @@ def _create(lab: Lab, name: str, options: str, *command: str) -> None:
 
 def _status(lab: Lab, name: str, scheme: str = "http", port: int = 0) -> str:
     """The status that an independent client gets; empty for none."""
-    script = (
-        "import http.client as c, ssl, sys; "
-        "context = ssl.create_default_context(cafile='/etc/ssl/certs/ca-certificates.crt'); "
-        f"host = '{name}.lab.test{f':{port}' if port else ''}'; "
-        f"one = c.{'HTTPSConnection(host, context=context, ' if scheme == 'https' else 'HTTPConnection(host, '}timeout=1); "
-        "one.request('GET', '/'); print(one.getresponse().status)"
-    )
+    script = f"""
+import http.client as client, ssl
+host = "{name}.lab.test:{port or (443 if scheme == "https" else 80)}"
+one = client.HTTPConnection(host, timeout=1)
+if "{scheme}" == "https":
+    context = ssl.create_default_context(cafile="/etc/ssl/certs/ca-certificates.crt")
+    one = client.HTTPSConnection(host, timeout=1, context=context)
+one.request("GET", "/")
+print(one.getresponse().status)
+"""
     return subprocess.run(
         lab.manager.enter([sys.executable, "-Sc", script]), capture_output=True, text=True
     ).stdout.strip()

@@ -20,6 +20,7 @@ from tui.actions.network.doctor import DOCTOR_ACTIONS
 from tui.actions.network.forwarding import FORWARDING
 from tui.actions.network.names import NAMES
 from tui.actions.network.networks import NETWORKS
+from tui.actions.network.routes import ROUTE_ACTIONS
 from tui.actions.network.trace import TRACE
 from tui.actions.network.traffic import TRAFFIC
 from tui.actions.opening import OPENING
@@ -42,6 +43,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *FILES,
     *TRAFFIC,
     *TRACE,
+    *ROUTE_ACTIONS,
     *DOCTOR_ACTIONS,
     *CAPTURING,
     *NAMES,

@@ -88,6 +88,7 @@ MORE_IDS: tuple[str, ...] = tuple(view for view, _ in MORE)
 INNER: tuple[ViewSpec, ...] = (
     _view("endpoints", "endpoints of a network", "", *_TRAFFIC),
     _view("rollout", "one rollout, replica by replica", "", Kind.TASK),
+    _view("routes", "hosts and paths of reverse proxies, and their services"),
     _view("traffic", "observed connections", "", *_TRAFFIC, Kind.NODE),
     _view("capture", "packets of containers"),
     _view("names", "DNS names of a container, and how they resolve"),

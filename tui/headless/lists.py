@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from backends.api import Interest
 from backends.cluster_api import Cluster
 from backends.model import RUNNING, Kind, Snapshot
+from backends.proxy.reading import read_static_files
 from backends.state.service_health import wanted_tasks
 from backends.state.wording import listing
 from tui.actions.line.filter import Filter, compile_filter
@@ -23,6 +24,7 @@ from tui.options import UsageError
 from tui.render import RenderContext
 from tui.tables.containers import CONTAINERS
 from tui.tables.network.networks import NETWORKS
+from tui.tables.network.routes import ROUTES, routes_table
 from tui.tables.nodes import NODES
 from tui.tables.ranking import ranker
 from tui.tables.services import SERVICES
@@ -80,6 +82,7 @@ LISTS: dict[str, ListCommand] = {
     ),
     "configs": ListCommand(CONFIGS, _SWARM | {Kind.CONFIG}),
     "secrets": ListCommand(SECRETS, _SWARM | {Kind.SECRET}),
+    "routes": ListCommand(ROUTES, _SWARM | ROUTES.depends, _SWARM | ROUTES.depends),
 }
 
 
@@ -136,10 +139,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     ctx = RenderContext(result.snapshot, time.time(), access_status=_access_statuses(cluster, result.snapshot))
     if args.command == "stacks" and ctx.snapshot.own_configs and (args.json or args.filter):
         ctx = replace(ctx, drift=await _read_drift(cluster, ctx.snapshot))
+    if args.command == "routes":
+        files = await read_static_files(cluster)
+        table = routes_table(lambda: files)
     every = args.all or _STATES.search(args.filter) is not None
     rows = [
         row
-        for row in command.table.rows(ctx.snapshot, Location(command.table.id))
+        for row in table.rows(ctx.snapshot, Location(table.id))
         if (every or command.current(row)) and (not filter or filter.predicate(row, ctx))
     ]
     records = ordered(command.table, rows, ctx)

@@ -21,6 +21,7 @@ PAGES: dict[str, str] = {
     "topology": "tui.screens.pages.network.topology:TopologyPage",
     "traffic": "tui.screens.pages.network.traffic:TrafficPage",
     "capture": "tui.screens.pages.network.capture:CapturePage",
+    "routes": "tui.screens.pages.network.routes:RoutesPage",
     "names": "tui.screens.pages.network.names:NamesPage",
     "describe": "tui.screens.pages.describe:DescribePage",
     "trace": "tui.screens.pages.network.trace:TracePage",

@@ -22,6 +22,7 @@ _EXTRA_KINDS = {
     "endpoints": {"container"},
     "names": {"task", "container"},
     "ports": {"container"},
+    "routes": {"container"},
     "top": {"container"},
     "volumes": {"volume", "container"},
     "images": {"image", "container"},

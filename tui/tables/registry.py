@@ -21,7 +21,7 @@ _MODULES = {
     **{view: f"stack.{view}" for view in ("revisions", "updates")},
     **{
         view: f"network.{view}"
-        for view in ("networks", "endpoints", "ports", "forwards", "names", "doctor", "traffic", "capture")
+        for view in ("networks", "endpoints", "ports", "routes", "forwards", "names", "doctor", "traffic", "capture")
     },
 }
 

@@ -102,6 +102,17 @@ def _standalone(world: World) -> None:
     service["JobStatus"] = {"JobIteration": {"Index": 31}, "LastExecution": world.stamp(9.5 * HOUR)}
 
 
+def _routed(name: str, host: str, port: int) -> dict[str, str]:
+    """Returns the labels with which Traefik serves ``https://HOST.example.com``."""
+    return {
+        "traefik.enable": "true",
+        f"traefik.http.routers.{name}.rule": f"Host(`{host}.example.com`)",
+        f"traefik.http.routers.{name}.entrypoints": "websecure",
+        f"traefik.http.routers.{name}.tls": "true",
+        f"traefik.http.services.{name}.loadbalancer.server.port": str(port),
+    }
+
+
 def _edge(world: World) -> None:
     public = _net(world, "edge_public")
     traefik = spec(
@@ -111,7 +122,13 @@ def _edge(world: World) -> None:
         mode="global",
         networks=[(public, ["traefik"])],
         ports=[port(80, 80), port(443, 443)],
-        args=["--providers.swarm", "--entrypoints.web.address=:80"],
+        args=[
+            "--providers.swarm.exposedByDefault=false",
+            "--providers.swarm.network=edge_public",
+            "--entrypoints.web.address=:80",
+            "--entrypoints.web.http.redirections.entryPoint.to=websecure",
+            "--entrypoints.websecure.address=:443",
+        ],
         mounts=[volume_mount("edge_certificates", "/certificates")],
         secrets=[secret_ref(world.find("secret", "edge_dns_token"))],
         constraints=["node.role==manager"],
@@ -121,7 +138,12 @@ def _edge(world: World) -> None:
     )
     add_service(world, traefik, age=41 * DAY)
     whoami = spec(
-        "edge_whoami", pinned("traefik/whoami:v1.10"), stack="edge", replicas=2, networks=[(public, ["whoami"])]
+        "edge_whoami",
+        pinned("traefik/whoami:v1.10"),
+        stack="edge",
+        replicas=2,
+        networks=[(public, ["whoami"])],
+        labels=_routed("whoami", "whoami", 80),
     )
     add_service(world, whoami, age=41 * DAY)
 
@@ -138,6 +160,7 @@ def _observe(world: World) -> None:
         configs=[config_ref(world.find("config", "observe_prometheus_yml"), "/etc/prometheus/prometheus.yml")],
         constraints=["node.labels.tier==web"],
         limits=(2.0, 4096),
+        labels=_routed("prometheus", "metrics", 9090),  # broken: it is not on Traefik's network
         reserves=(0.5, 1024),
     )
     add_service(world, prometheus, age=20 * DAY)
@@ -148,6 +171,7 @@ def _observe(world: World) -> None:
         networks=[(metrics, ["grafana"]), (_net(world, "edge_public"), ["grafana"])],
         mounts=[volume_mount("observe_grafana", "/var/lib/grafana")],
         secrets=[secret_ref(world.find("secret", "observe_grafana_admin"), "grafana_admin")],
+        labels=_routed("grafana", "grafana", 3000),
         constraints=["node.role==manager"],
     )
     add_service(world, grafana, age=20 * DAY)
@@ -188,6 +212,7 @@ def _shop(world: World) -> None:
         configs=[config_ref(world.find("config", "shop_nginx_v2"), "/etc/nginx/conf.d/default.conf")],
         constraints=["node.labels.tier==web"],
         limits=(0.5, 128),
+        labels=_routed("shop", "shop", 8080),
     )
     _record_update(world, add_service(world, web, age=34 * DAY, updated=9 * DAY), 9 * DAY, 95.0, "shop/web:5.0.3")
     _api(world, frontend, backend, db)

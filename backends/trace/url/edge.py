@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from backends.access.names import is_address
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.probe.web import WebResponse
+from backends.probe.web import ServerCertificate, WebResponse
 from backends.state.wording import duration, listing
 from backends.trace.report import HopResult, TraceHop
 from backends.trace.url import http
@@ -106,7 +106,9 @@ def check_tls(found: UrlEvidence, response: WebResponse) -> Step:
     facts = f"{certificate.subject or listing(certificate.names)}, issued by {certificate.issuer}"
     if problem := http.certificate_problem(host, certificate):
         message = f"The certificate of {server} {problem}."
-        return failed(TLS, fault_of(found, FaultCause.CERTIFICATE, message, facts, *_certificate_hints(found)))
+        return failed(
+            TLS, fault_of(found, FaultCause.CERTIFICATE, message, facts, *_certificate_hints(found, certificate))
+        )
     facts += f", valid until {http.date(certificate.ends)}"
     if not certificate.chain:
         return unknown(TLS, f"{facts}; {found.client.name} has no CA certificates to verify it")
@@ -118,14 +120,16 @@ def refuses_name(response: WebResponse) -> bool:
     return response.failed == "tls" and response.error.endswith(("internal error", "unrecognized name"))
 
 
-def _certificate_hints(found: UrlEvidence) -> Iterator[str]:
+def _certificate_hints(found: UrlEvidence, certificate: ServerCertificate) -> Iterator[str]:
     route, service = found.route, found.front.service if found.front is not None else None
     if route is not None and (resolver := route.options.get("tls.certresolver")):
         yield f"the certificate resolver {resolver} should obtain it"
         yield from [line for line in found.log if "acme" in line.lower() or "resolver" in line][-1:]
+    elif not certificate.covers:
+        yield f"give it a certificate for {found.url.host}, or have it obtain one with ACME"
     elif service is not None:
         files = [name for name, path in (*service.secrets, *service.configs) if path.endswith((".crt", ".pem", ".cer"))]
-        yield f"replace it with a valid one{f' in {listing(files)}' if files else ''}"
+        yield f"replace it{f'; {service.name} mounts {listing(sorted(files))}' if files else ''}"
 
 
 def edge_remarks(found: UrlEvidence) -> Iterator[NetworkFault]:

@@ -54,6 +54,11 @@ def report(found: UrlEvidence) -> TraceReport:
     )
 
 
+def is_explained(found: UrlEvidence) -> bool:
+    """Returns whether the evidence so far shows why the request to the swarm failed."""
+    return any(fault is not None and fault.cause is not FaultCause.CERTIFICATE for _, fault in _inside_steps(found))
+
+
 def _inside_steps(found: UrlEvidence) -> list[Step]:
     steps, response = [edge.check_published(found)], found.response
     if steps[0][0].result is not HopResult.PASS:

@@ -13,18 +13,17 @@ from backends.proxy.model import Proxy, Route
 from backends.proxy.rules import RoutedRequest
 from backends.state.relations import relations
 from backends.trace.ends import TraceEnd, TraceEndpoint
+from backends.trace.owners import owner_of
 from backends.trace.report import TraceReport
 from backends.trace.url.address import TracedUrl
 
 
 @dataclass(frozen=True, slots=True)
-class AddressOwner:
+class AddressUser:
     """The service or standalone container that has an address."""
 
     key: Key
     network: Network | None
-    task: Key | None = None
-    """``None`` for a virtual IP or a standalone container."""
 
 
 @dataclass(slots=True)
@@ -80,7 +79,7 @@ class UrlEvidence:
         """The route that the labels select, unless the request was seen to go to another service."""
         route = chosen_route(self.routes, self.request)
         if route is not None and route.backend is not None and self.forwarding.address:
-            owner = address_owner(self.snapshot, self.forwarding.address, self.sender)
+            owner = address_user(self.snapshot, self.forwarding.address, self.sender)
             return route if owner is None or owner.key == route.backend.key else None
         return route
 
@@ -126,21 +125,16 @@ def publisher(snapshot: Snapshot, port: int, node_id: str | None) -> tuple[Key, 
     return None
 
 
-def address_owner(snapshot: Snapshot, address: str, seen_from: TraceEndpoint | None) -> AddressOwner | None:
-    """Returns what has an address on a Docker network. Bridge networks count only on the node of ``seen_from``."""
-    for task in snapshot.tasks.values():
-        for one in task.networks if not task.is_over else ():
-            if any(text.partition("/")[0] == address for text in one.addresses):
-                network = snapshot.networks.get(one.network_id)
-                if task.service_id in snapshot.services:
-                    return AddressOwner(Key(Kind.SERVICE, task.service_id), network, task.key)
-                return AddressOwner(task.key, network)
-    for service in snapshot.services.values():
-        for virtual in service.virtual_ips:
-            if virtual.address.partition("/")[0] == address:
-                return AddressOwner(service.key, snapshot.networks.get(virtual.network_id))
-    for container in relations(snapshot).containers_on(seen_from.node_id) if seen_from is not None else ():
-        for attachment in container.networks:
-            if address in (attachment.ipv4, attachment.ipv6):
-                return AddressOwner(container.key, snapshot.networks.get(attachment.network_id))
-    return None
+def address_user(snapshot: Snapshot, address: str, seen_from: TraceEndpoint | None) -> AddressUser | None:
+    """Returns what has an address on a Docker network, as seen from a container."""
+    owner = owner_of(snapshot, address, seen_from) if seen_from is not None else None
+    if (
+        owner is None
+        or seen_from is None
+        or owner.key.kind is Kind.NODE
+        or owner.node_id not in ("", seen_from.node_id)
+    ):
+        return None
+    task = snapshot.tasks.get(owner.key.id)
+    key = Key(Kind.SERVICE, task.service_id) if task is not None and task.service_id in snapshot.services else owner.key
+    return AddressUser(key, snapshot.networks.get(owner.network_id))

@@ -20,19 +20,21 @@ from backends.probe import responses
 from backends.probe.web import Forwarding, WebResponse
 from backends.proxy.matching import ignored_route
 from backends.proxy.model import Proxy, RouteEffect
-from backends.proxy.reading import read_listeners, read_proxies
+from backends.proxy.reading import read_listeners, read_static_files
 from backends.proxy.routes import routes_of
+from backends.proxy.settings import proxies
 from backends.state.relations import relations
 from backends.trace.ends import TraceEndpoint, end_of
 from backends.trace.report import TraceReport
 from backends.trace.run import trace
-from backends.trace.url.evidence import UrlEvidence, address_owner, node_addresses, publisher
+from backends.trace.url.evaluate import is_explained
+from backends.trace.url.evidence import UrlEvidence, address_user, node_addresses, publisher
 from backends.trace.url.http import RESPONSE_SECONDS, is_served
 
 #: Seconds for a connection, and for the request before the tests of its path begin.
 _CONNECT_SECONDS, _PATIENCE = 1.2, 1.0
-#: Seconds after which tests are abandoned if the URL works, and if it does not.
-_HEALTHY_SECONDS, _FAILING_SECONDS = 2.0, 9.0
+#: Seconds after which tests are abandoned if the outcome is clear, and if it is not.
+_HEALTHY_SECONDS, _FAILING_SECONDS = 1.8, 9.0
 #: Maximum numbers of addresses and of the proxy's containers that are tested.
 _MAX_ADDRESSES, _MAX_SENDERS = 40, 12
 _LOG_ERROR = re.compile(r"\bERR\b|\[(error|crit|alert)\]|level\W+error", re.IGNORECASE)
@@ -45,13 +47,15 @@ class UrlTester:
         self._cluster, self._found, self._source = cluster, found, source
         self._marker = secrets.token_hex(8)
         self._tasks: list[asyncio.Task[Any]] = []
+        self._traces: list[asyncio.Task[Any]] = []
+        """The tasks that trace a part of the path. They take longest, and matter only if there is no other cause."""
         self._reachable: set[str] = set()
 
     async def run(self, node_ids: Iterable[str]) -> None:
         """Fills in the evidence. Never raises ``BackendError``."""
         found = self._found
         try:
-            proxies = self._start(read_proxies(self._cluster))
+            files = self._start(read_static_files(self._cluster))
             found.access = await self._cluster.inside.check_access(node_ids)
             self._reachable = {one.node_id for one in found.access if one.method is not None}
             if found.client.node_id not in self._reachable:
@@ -61,14 +65,12 @@ class UrlTester:
             await self._choose_entry()
             outside = self._start(self._request_outside())
             if found.entry:
-                self._find_front(await proxies)
+                self._find_front(proxies(found.snapshot, await files))
                 await self._follow_request()
             await outside
-            works = is_served(found.outside_response if found.outside else found.response)
-            remaining = started + (_HEALTHY_SECONDS if works else _FAILING_SECONDS) - time.monotonic()
-            done, _ = await asyncio.wait(self._tasks, timeout=max(remaining, 0.3))
-            for task in done:
-                task.result()
+            await self._finish([one for one in self._tasks if one not in self._traces], started + _FAILING_SECONDS)
+            is_open = bool(found.entry) and not is_served(found.response) and not is_explained(found)
+            await self._finish(self._traces, started + (_FAILING_SECONDS if is_open else _HEALTHY_SECONDS))
         finally:
             for task in self._tasks:
                 task.cancel()
@@ -77,6 +79,11 @@ class UrlTester:
     def _start(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         self._tasks.append(asyncio.create_task(work))
         return self._tasks[-1]
+
+    async def _finish(self, tasks: Sequence[asyncio.Task[Any]], deadline: float) -> None:
+        if tasks:
+            for task in (await asyncio.wait(tasks, timeout=max(deadline - time.monotonic(), 0.1)))[0]:
+                task.result()
 
     # -- from the client to the swarm ------------------------------------------------------------------------
 
@@ -108,7 +115,7 @@ class UrlTester:
 
     def _is_in_swarm(self, address: str) -> bool:
         found = self._found
-        return address in found.nodes or bool(found.client.id and address_owner(found.snapshot, address, found.client))
+        return address in found.nodes or bool(found.client.id and address_user(found.snapshot, address, found.client))
 
     async def _choose_entry(self) -> None:
         """Connects to the host's addresses and to the nodes, and picks the first that accepts, as a browser does."""
@@ -137,21 +144,21 @@ class UrlTester:
             await others
         found.entry = first_open(inside or nodes)
 
-    def _find_front(self, proxies: Sequence[Proxy]) -> None:
+    def _find_front(self, known: Sequence[Proxy]) -> None:
         found, snapshot = self._found, self._found.snapshot
         if found.entry in found.nodes:
             front = publisher(snapshot, found.url.port, found.nodes[found.entry])
         else:
-            owner = address_owner(snapshot, found.entry, found.client)
+            owner = address_user(snapshot, found.entry, found.client)
             front = (owner.key, found.url.port) if owner is not None else None
-        for one in proxies if front is None else ():
+        for one in known if front is None else ():
             if found.nodes.get(found.entry) in one.workload.node_ids and "host" in (
                 n.name for n in one.workload.networks
             ):
                 front = one.workload.key, found.url.port
         if front is not None:
             found.front, found.front_port = end_of(snapshot, front[0]), front[1]
-            found.proxy = next((one for one in proxies if one.workload.key == front[0]), None)
+            found.proxy = next((one for one in known if one.workload.key == front[0]), None)
             found.routes = routes_of(snapshot, [found.proxy] if found.proxy else [], {})
 
     async def _request_outside(self) -> None:
@@ -162,7 +169,7 @@ class UrlTester:
     async def _follow_request(self) -> None:
         found = self._found
         if found.connected.get(found.entry) != "open":
-            self._start(self._trace_front())
+            self._traces.append(self._start(self._trace_front()))
             return
         senders = found.front.endpoints[:_MAX_SENDERS] if found.front is not None else ()
         ready = {one.name: asyncio.Event() for one in senders if one.id and one.node_id in self._reachable}
@@ -177,7 +184,7 @@ class UrlTester:
         found.response = request.result() if request.done() else None
         self._find_backend(senders)
         if found.response is None or found.response.failed or not (found.backend or found.proxy):
-            self._start(self._trace_front())
+            self._traces.append(self._start(self._trace_front()))
         self._start(self._test_backend(request))
         self._start(self._read_ports())
         found.response = await request
@@ -185,7 +192,14 @@ class UrlTester:
             self._start(self._read_log())
 
     async def _watch(self, endpoint: TraceEndpoint, ready: asyncio.Event) -> None:
-        values = {"at": endpoint.id, "marker": self._marker, "started": ready, "limit": 2.5}
+        values = {
+            "at": endpoint.id,
+            "marker": self._marker,
+            "host": self._found.url.host,
+            "tls": self._found.url.tls,
+            "started": ready,
+            "limit": 2.5,
+        }
         seen = await self._cluster.inside.request(endpoint.node_id, Forwarding, "http_watch", timeout=3.0, **values)
         ready.set()
         if seen is not None:
@@ -213,7 +227,7 @@ class UrlTester:
                 dials = [(sender, responses.ConnectResult(host=seen.address, port=seen.port, result="open"))]
                 break
             dials += [(sender, one) for one in seen.dials if failing and one.result != "open"]
-        owners = [owner.key if (owner := address_owner(snapshot, one.host, by)) else None for by, one in dials]
+        owners = [owner.key if (owner := address_user(snapshot, one.host, by)) else None for by, one in dials]
         if not found.forwarding.address:
             if labelled is not None:
                 dials = [dial for dial, owner in zip(dials, owners, strict=True) if owner == labelled]
@@ -232,7 +246,7 @@ class UrlTester:
         if backend is None or found.front is None or sender is None or not found.backend_port:
             return
         route, port = found.route, found.backend_port
-        owner = address_owner(found.snapshot, found.dialled.host, sender) if found.dialled is not None else None
+        owner = address_user(found.snapshot, found.dialled.host, sender) if found.dialled is not None else None
         preferred = [one.id for one in (owner.network if owner else None, *(route.networks if route else ())) if one]
         usable = {one.id for one in backend.networks} & {one.id for one in found.front.networks}
         network = next((id for id in (*preferred, *sorted(usable)) if id in usable), "")
@@ -257,13 +271,15 @@ class UrlTester:
             response = await request
             # A middleware, such as a login, is bypassed only to explain an error of the proxy itself.
             has_failed = response is not None and response.status >= 500
-            is_open = response is not None and not response.failed and route is not None and not route.middlewares
+            is_plain = route is not None and not route.middlewares
+            is_open = is_plain and response is not None and not response.failed and response.status // 100 != 3
             if tasks and not found.forwarding.status and (has_failed or is_open):
                 address = target.addresses[network] if target is not None else next(iter(tasks))
                 tls = route is not None and route.scheme == "https"
                 found.backend_response = await self._get(sender, address, port, tls=tls, insecure=True, limit=2.0)
 
-        await asyncio.gather(trace_path(), ask_backend(), *map(connect, found.front.endpoints[:_MAX_SENDERS]))
+        self._traces.append(self._start(trace_path()))
+        await asyncio.gather(ask_backend(), *map(connect, found.front.endpoints[:_MAX_SENDERS]))
 
     async def _read_ports(self) -> None:
         """Computes the routes again, with the ports on which the services in question listen."""

@@ -20,7 +20,7 @@ from backends.state.wording import listing, plural
 from backends.trace.report import PORT, HopResult, TraceHop
 from backends.trace.url import http
 from backends.trace.url.edge import Step, failed, fault_of, passed, refuses_name, unknown
-from backends.trace.url.evidence import UrlEvidence, address_owner
+from backends.trace.url.evidence import UrlEvidence, address_user
 
 ROUTE, NETWORK, BACKEND_PORT, BACKEND, RESPONSE = "route", "proxy network", "backend port", "backend", "response"
 #: Hops of the trace from the proxy to the backend that the hops here replace, or that a proxy does not take.
@@ -39,10 +39,17 @@ _CLIENT_CAUSES = frozenset(
         FaultCause.IDLE_TIMEOUT,
     }
 )
+_VIRTUAL_IP = "virtual IP"
 _SOCKET = "/var/run/docker.sock"
 
 
 def proxy_steps(found: UrlEvidence, response: WebResponse) -> Iterator[Step]:
+    route = found.route
+    is_visible = found.watched and (route is None or route.scheme == "http")
+    if found.proxy is not None and is_visible and not found.forwarding.address and http.redirect(found.url, response):
+        yield passed(ROUTE, f"{found.proxy.name} redirects the request itself")
+        yield _check_response(found, response)
+        return
     if found.proxy is not None or found.dialled is not None:
         yield _check_route(found, response)
     if found.backend is not None and not is_unrouted(found, response):
@@ -85,7 +92,8 @@ def _check_route(found: UrlEvidence, response: WebResponse) -> Step:
     if proxy is not None and is_unrouted(found, response):
         if route is None:
             return failed(ROUTE, no_route(proxy, found.routes, found.request))
-        if fault := _provider_fault(found, proxy):
+        invalid = (one.fault for one in route.problems if one.fault.cause is FaultCause.PORT_LABEL and not route.port)
+        if fault := _provider_fault(found, proxy) or next(invalid, None):
             return failed(ROUTE, fault)
         why = _stale(found) or ("its static configuration could not be read" if proxy.settings is None else "")
         text = f"the labels of {route.owner.name} match, but {proxy.name} does not have the router {route.name}"
@@ -174,7 +182,7 @@ def _check_network(found: UrlEvidence, response: WebResponse) -> Step:
     assert found.backend is not None
     assert found.front is not None
     route, dialled = found.route, found.dialled
-    owner = address_owner(found.snapshot, dialled.host, found.sender) if dialled is not None else None
+    owner = address_user(found.snapshot, dialled.host, found.sender) if dialled is not None else None
     shared = [one for one in found.backend.networks if one in found.front.networks]
     used = owner.network if owner is not None else None
     if used is not None and dialled is not None and (used in shared or dialled.result == "open"):
@@ -198,7 +206,9 @@ def _check_port(found: UrlEvidence, response: WebResponse) -> Step:
     route, results = found.route, _sender_results(found)
     for one in route.problems if route is not None and _is_gateway_error(found, response) else ():
         cause = one.fault.cause
-        if cause is FaultCause.NO_RUNNING_TASK or (cause is FaultCause.PORT_LABEL and results == {"refused"}):
+        if cause is FaultCause.NO_RUNNING_TASK or (
+            cause is FaultCause.PORT_LABEL and (results == {"refused"} or not found.backend_port)
+        ):
             return failed(BACKEND_PORT, one.fault)
     tasks = {task for _, task in found.backend_connections}
     closed = {task for (_, task), one in found.backend_connections.items() if one.result != "open"}
@@ -218,8 +228,11 @@ def _path(found: UrlEvidence, response: WebResponse) -> Iterator[Step]:
     explains = stalled or (no_connection and _is_gateway_error(found, response))
     if fault is not None and (not explains or (fault.cause in _CLIENT_CAUSES and dialled is not None)):
         fault = None
+    route = found.route
     for hop in found.to_backend.first.hops:
-        if hop.result is HopResult.FAIL and fault is not None:
+        if hop.name == _VIRTUAL_IP and route is not None and not route.virtual_ip:
+            fault = None if hop.result is HopResult.FAIL else fault
+        elif hop.result is HopResult.FAIL and fault is not None:
             yield hop, fault
             fault = None
         elif hop.result is not HopResult.FAIL and hop.name not in _REPLACED:

@@ -1,0 +1,62 @@
+"""The ``:routes`` page: lists the routes of reverse proxies, and traces them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from backends.api import Interest
+from backends.model import Snapshot
+from backends.proxy.reading import read_static_files
+from backends.proxy.settings import StaticFiles, proxies
+from tui.bridge import Frame
+from tui.locations import Location
+from tui.render import RenderContext
+from tui.screens.pages.list import ListPage
+from tui.tables.network.routes import RouteRow, routes_table
+
+
+class RoutesPage(ListPage):
+    """The proxies' configuration files are read on each visit, and again when a proxy changes."""
+
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, routes_table(lambda: self._files))
+        self._files: StaticFiles = {}
+        self._read_for: object = None
+        self._proxy_ids: frozenset[str] = frozenset()
+        self._acts |= {"routes-trace": self._trace}
+
+    @property
+    def interest(self) -> Interest:
+        """The tasks of the proxies show where their files are."""
+        interest = super().interest
+        return replace(interest, services=interest.services | self._proxy_ids)
+
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        self._read_for = None
+        self._read_files(ctx.snapshot)
+        super().open(location, ctx)
+
+    def frame(self, frame: Frame) -> None:
+        if frame.changes is not None and frame.changes.keys:
+            self._read_files(self.ui.cluster.snapshot)
+        super().frame(frame)
+
+    def _read_files(self, snapshot: Snapshot) -> None:
+        found = proxies(snapshot, {})
+        self._proxy_ids = frozenset(one.workload.key.id for one in found if one.workload.is_service)
+        versions = [(snapshot.services.get(one.workload.key.id), one.workload.node_ids) for one in found if one.files]
+        if versions and versions != self._read_for:
+            self._read_for = versions
+            self.ui.start_task(self._read(), "reading the configuration of proxies")
+
+    async def _read(self) -> None:
+        self._files = await read_static_files(self.ui.cluster)
+        if self.is_mounted:
+            self.reload_rows()
+
+    def _trace(self) -> None:
+        row: RouteRow | None = self.one_row()
+        if row is not None and row.url:
+            self.ui.go(Location("trace", argument=row.url))
+        elif row is not None:
+            self.ui.hint("its rule names no single URL: type :trace URL")

@@ -1,0 +1,170 @@
+"""The table of routes: where the labels of reverse proxies send each host and path."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from msgspec import Struct
+
+from backends.model import Key, Kind, Snapshot
+from backends.proxy.model import Route, RouteEffect
+from backends.proxy.routes import intended, routes_of
+from backends.proxy.settings import StaticFiles, proxies
+from backends.quoting import command_line
+from backends.redaction import redacted_text
+from backends.state.relations import relations
+from backends.state.wording import listing
+from backends.trace.url.address import TracedUrl, parse_url
+from tui.details.sheet import Sheet, one_row
+from tui.render import Detail, RenderContext
+from tui.tables.cells import name_column, text_column
+from tui.tables.spec import Column, Record, TableSpec, affected_by
+from tui.text.span import Line, line, muted
+from tui.text.symbols import state
+
+_DEPENDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER})
+#: The states of a route, worst first.
+_STATES = ("failing", "degraded", "inactive", "unknown", "valid")
+
+
+class RouteRow(Struct, frozen=True):
+    """One host and path of a route."""
+
+    route: Route
+    host: str
+    path: str
+    url: str
+    """A URL that takes the route; empty if its rule names no single host."""
+    state: str
+    reason: str
+
+    @property
+    def place(self) -> str:
+        return f"{self.host or '*'}{self.path}" if self.route.rule is not None else self.route.rule_text
+
+    @property
+    def service(self) -> str:
+        backend = self.route.backend
+        return backend.name if backend is not None else redacted_text(self.route.upstream) or self.route.owner.name
+
+
+def _rows(snapshot: Snapshot, files: StaticFiles) -> Iterator[RouteRow]:
+    for route in intended(routes_of(snapshot, proxies(snapshot, files), {})):
+        for host, path in route.places:
+            yield RouteRow(route, host, path, _url(snapshot, route, host, path), *_state(route))
+
+
+def _state(route: Route) -> tuple[str, str]:
+    if not route.proxy.workload.running:
+        return "failing", "proxy not running"
+    for problem in route.problems[:1]:
+        if not problem.certain and route.owner.running and route.proxy.settings is None:
+            return "unknown", problem.summary
+        if not problem.certain and (route.owner.running or problem.fault.fix):
+            return "inactive", problem.summary
+        return "degraded" if problem.effect is RouteEffect.UNRELIABLE else "failing", problem.summary
+    return ("unknown", "configuration not read") if route.proxy.settings is None else ("valid", "")
+
+
+def _url(snapshot: Snapshot, route: Route, host: str, path: str) -> str:
+    published = {one.target: one.port for one in relations(snapshot).ports_of(route.proxy.workload.key)}
+    # An entrance whose port is not known may not have TLS.
+    port, tls = max(route.entrances, key=lambda one: (one[0] in published, bool(one[0]) == one[1]), default=(0, False))
+    suffix = f":{published.get(port, port)}" if port else ""
+    url = parse_url(f"http{'s' * tls}://{host}{suffix}{path}")
+    return str(url) if isinstance(url, TracedUrl) and not path.startswith("~") else ""
+
+
+def _state_cell(row: RouteRow, ctx: RenderContext) -> Line:
+    return state(row.state, row.reason)
+
+
+def _record(row: RouteRow, ctx: RenderContext) -> Record:
+    fault = row.route.problems[0].fault if row.route.problems else None
+    return {
+        "host": row.host,
+        "path": row.path,
+        "url": row.url,
+        "service": row.service,
+        "target_port": row.route.port or None,
+        "proxy": row.route.proxy.name,
+        "router": row.route.name,
+        "state": row.state,
+        "reason": row.reason,
+        "cause": fault.cause.value if fault is not None else "",
+        "message": fault.message if fault is not None else "",
+        "fix": fault.fix if fault is not None else "",
+    }
+
+
+def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
+    route, sheet = row.route, Sheet(ctx, cells)
+    target = line((row.service, "bold"), f", port {route.port}" if route.port else "")
+    rule = redacted_text(route.rule_text)
+    sheet.fact("state", _state_cell(row, ctx))
+    sheet.fact("url", row.url)
+    sheet.fact("proxy", f"{route.proxy.name} ({route.proxy.kind})")
+    sheet.fact("router", route.name)
+    sheet.fact("rule", rule)
+    sheet.fact("through", listing(route.middlewares, 12) if route.middlewares else "")
+    sheet.fact("target", target)
+    sheet.fact("network", " or ".join(one.name for one in route.networks))
+    for problem in route.problems:
+        sheet.section("Problem", problem.fault.message, *map(muted, problem.fault.evidence))
+        sheet.quote("Fix", problem.fault.fix, "accent")
+    sheet.gap()
+    sheet.note("The state comes from labels and settings. A trace sends a request.")
+    fault = route.problems[0].fault if route.problems else None
+    compact = (
+        one_row("rule", rule, cells=cells),
+        one_row("problem", fault.message, cells=cells) if fault else one_row("target", target, cells=cells),
+        one_row("fix", fault.fix, cells=cells)
+        if fault and fault.fix
+        else one_row("proxy", route.proxy.name, cells=cells),
+    )
+    return sheet.detail(redacted_text(row.place), compact, command_line("dnet-tui trace", row.url) if row.url else "")
+
+
+def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
+    """Returns the definition of the table. ``files`` returns the static configuration files read so far."""
+    return TableSpec(
+        id="routes",
+        title="Routes",
+        rows=lambda snapshot, _: _rows(snapshot, files()),
+        key=lambda r: Key(
+            Kind.ENGINE, f"route/{r.route.proxy.name}/{r.route.owner.key.id}/{r.route.name}/{r.url}/{r.place}"
+        ),
+        subject=lambda _: None,
+        affected=affected_by(_DEPENDS),
+        depends=_DEPENDS,
+        columns=(
+            name_column("route", "HOST AND PATH", 36, lambda r, ctx: redacted_text(r.place), narrow=25),
+            text_column("service", "SERVICE", 24, lambda r, ctx: r.service, keep=True, sort_key="V", narrow=18),
+            Column(
+                "port", "PORT", 5, lambda r, ctx: str(r.route.port or ""), lambda r, ctx: r.route.port, "r", keep=True
+            ),
+            text_column("scheme", "SCHEME", 6, lambda r, ctx: r.url.partition(":")[0], "muted", drop_order=2),
+            text_column("proxy", "PROXY", 14, lambda r, ctx: r.route.proxy.name, "muted", drop_order=1),
+            Column("state", "STATE", 0, _state_cell, lambda r, ctx: _STATES.index(r.state), keep=True, sort_key="S"),
+        ),
+        order=("route",),
+        filters={
+            "host": lambda r, ctx: r.host,
+            "service": lambda r, ctx: r.service,
+            "proxy": lambda r, ctx: r.route.proxy.name,
+            "state": lambda r, ctx: r.state,
+        },
+        fault=lambda r, ctx: r.state in ("failing", "degraded"),
+        record=_record,
+        cli_columns="host path service target_port url+ proxy+ router+ state reason",
+        detail=_detail,
+        empty=(
+            "No routes.",
+            "Routes come from the labels for Traefik and caddy-docker-proxy. :trace URL follows any proxy.",
+        ),
+        needs=frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONTAINER}),
+        shows_ages=False,
+    )
+
+
+ROUTES = routes_table(dict)
