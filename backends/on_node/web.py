@@ -10,8 +10,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from backends.on_node.namespaces import PROCESSES, read_in_container
+from backends.on_node.namespaces import PROCESSES, read, read_in_container
+from backends.on_node.procfs import socket_rows
 from backends.on_node.server import reason, write_part
+from backends.on_node.tables import parse_endpoint
 
 #: Bytes read of the headers and of the body.
 _MAX_HEAD, _MAX_BODY = 64 << 10, 256 << 10
@@ -217,6 +219,7 @@ def watch(request: "dict[str, Any]") -> "dict[str, Any]":
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
         stop = _WATCHES[request["marker"], request["at"]] = threading.Event()
         try:
+            earlier = _connecting()
             write_part(request)
             while time.monotonic() < end and "status" not in result:
                 if stop.is_set():
@@ -241,8 +244,17 @@ def watch(request: "dict[str, Any]") -> "dict[str, Any]":
                         result["status"] = int(status.group(1))
         finally:
             del _WATCHES[request["marker"], request["at"]]
+    # No packet is seen if ARP fails, or if the container's own firewall drops it.
+    for peer in _connecting() - earlier:
+        dials.setdefault(peer, "timed out")
     distinct = sorted({(peer[0], peer[1], outcome) for peer, outcome in dials.items()})
     return dict(result, dials=[{"host": host, "port": port, "result": outcome} for host, port, outcome in distinct])
+
+
+def _connecting() -> "set[tuple[str, int, int]]":
+    """Returns (remote address, remote port, local port) for each socket that waits for the reply to its SYN."""
+    rows = (row for table in ("tcp", "tcp6") for row in socket_rows(read("/proc/thread-self/net/" + table)))
+    return {parse_endpoint(there) + parse_endpoint(here)[1:] for here, there, state, _ in rows if int(state, 16) == 2}
 
 
 def _segment(data: bytes, protocol: int, outgoing: bool) -> "tuple[tuple[str, int, int], int, bytes]":

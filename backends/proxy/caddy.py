@@ -38,13 +38,18 @@ def caddy_routes(
                 if not owner.is_service:
                     continue
                 problems.append(checks.misplaced(owner, inner, "Caddy reads only the containers of its own node"))
-        for key in labels:
-            if _directive(key) == "reverse_proxy":
-                for route in _routes(proxy, owner, labels, key):
-                    route = _with_backend(snapshot, route, workloads, key if on_service else "", labels[key], problems)
-                    listening = listeners.get(route.backend.key.id, {}) if route.backend is not None else {}
-                    wrong = checks.wrong_port(route, listening)
-                    yield replace(route, problems=(*route.problems, wrong)) if wrong else route
+        forwards = [key for key in labels if _directive(key) == "reverse_proxy"]
+        for key in forwards:
+            for route in _routes(proxy, owner, labels, key):
+                route = _with_backend(snapshot, route, workloads, key if on_service else "", labels[key], problems)
+                listening = listeners.get(route.backend.key.id, {}) if route.backend is not None else {}
+                wrong = checks.wrong_port(route, listening)
+                yield replace(route, problems=(*route.problems, wrong)) if wrong else route
+        # Sites that redirect, serve files or import a snippet.
+        for site in [key for key in labels if prefix.fullmatch(key) and key[-1] != "."]:
+            if not any(key.startswith(f"{site}.") for key in forwards):
+                for route in _routes(proxy, owner, labels, site):
+                    yield replace(route, upstream=", ".join(route.middlewares), problems=tuple(problems))
 
 
 def _directive(key: str) -> str:
@@ -53,7 +58,7 @@ def _directive(key: str) -> str:
 
 
 def _routes(proxy: Proxy, owner: Workload, labels: Mapping[str, str], key: str) -> Iterator[Route]:
-    """Yields a route for each address of the site that has the ``reverse_proxy`` label ``key``."""
+    """Yields a route for each address of the site that has the label ``key``."""
     parts = key.split(".")
     site, matchers = parts[0], []
     for end in range(2, len(parts) + 1):

@@ -203,3 +203,77 @@ def test_fault_is_named_and_its_fix_works(edge: Lab, name: str) -> None:
         print(report["seconds"], report["message"], report["fix"])
         assert _run(edge, "trace", url)["verdict"] == "reached"
         edge.manager.docker("service", "rm", name)
+
+
+@slow
+def test_proxy_that_picks_the_wrong_one_of_two_networks(edge: Lab) -> None:
+    # GIVEN a service on two networks, for whose tasks Traefik picks one at random on each poll
+    _create(edge, "two", f"{HEALTHY} --network=back -p 8099:80 --replicas=2")
+    _wait_running(edge, "two")
+    wait_for(lambda: _status(edge, "two") != "404", "Traefik to see it", TIMEOUT)
+
+    # WHEN it is traced until a request fails
+    reports = (_run(edge, "trace", "http://two.lab.test/") for _ in range(25))
+    report = next(one for one in reports if one["verdict"] != "reached")
+
+    # THEN the report shows the address that Traefik tried, and the fix ends the failures
+    assert report["cause"] == "proxy-network", report
+    assert report["seconds"] < 10
+    _fix(edge, report)
+    wait_for(lambda: all(_status(edge, "two") == "200" for _ in range(12)), "every request to succeed", TIMEOUT)
+    assert _run(edge, "trace", "http://two.lab.test/")["remarks"] == []
+
+
+@slow
+def test_router_name_used_twice(edge: Lab) -> None:
+    for name in ("first", "second"):
+        _create(edge, name, HEALTHY.replace("routers.NAME", "routers.app"))
+        _wait_running(edge, name)
+    wait_for(lambda: _status(edge, "first") == "404", "Traefik to drop both", TIMEOUT)
+
+    report = _run(edge, "trace", "http://second.lab.test/")
+
+    assert report["message"] == "first and second define the router app differently, so Traefik ignores both."
+    _fix(edge, report)
+    wait_for(lambda: _status(edge, "first") == _status(edge, "second") == "200", "both to be routed", TIMEOUT)
+
+
+@slow
+@pytest.mark.parametrize(
+    ("where", "options", "settings", "cause"),
+    [
+        ("worker", traefik.SOCKET, "--providers.swarm.refreshSeconds=1", "it runs on a worker"),
+        ("manager", "", "--providers.swarm.refreshSeconds=1", "Docker's socket is not mounted"),
+        ("manager", traefik.SOCKET, "--providers.docker", "its static configuration lacks providers.swarm"),
+    ],
+)
+def test_proxy_that_cannot_read_the_swarm(edge: Lab, where: str, options: str, settings: str, cause: str) -> None:
+    # GIVEN a second Traefik
+    placement = [f"--constraint=node.role=={where}", *options.split(), *traefik.image_options(edge), settings]
+    create = ("service", "create", "-d", "--no-resolve-image", "--name=other", PUBLIC, "-p8100:80")
+    edge.manager.docker(*create, *placement)
+    try:
+        wait_for(lambda: _status(edge, "shop", port=8100) == "404", "it to listen", TIMEOUT)
+
+        # WHEN a URL is traced through it
+        report = _run(edge, "trace", "http://shop.lab.test:8100/")
+
+        # THEN the report says why it has no routes, and the fix gives it some
+        assert (report["cause"], cause in report["message"]) == ("no-router", True), report
+        _fix(edge, report)
+        wait_for(lambda: _status(edge, "shop", port=8100) == "200", f"{report['fix']} to take effect", TIMEOUT)
+    finally:
+        edge.manager.docker("service", "rm", "other")
+
+
+@slow
+def test_dropped_overlay_traffic_is_found_behind_the_proxy(edge: Lab) -> None:
+    rule, worker = ("INPUT", "-p", "udp", "--dport", "4789", "-j", "DROP"), edge.nodes["worker1"]
+    worker.run("iptables", "-I", *rule)
+    try:
+        report = _run(edge, "trace", "http://shop.lab.test/")
+    finally:
+        worker.run("iptables", "-D", *rule)
+
+    assert (report["cause"], report["fix_on"]) == ("vxlan-blocked", "worker1"), report
+    assert report["seconds"] < 10

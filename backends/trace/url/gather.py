@@ -226,7 +226,9 @@ class UrlTester:
             if seen.address:
                 dials = [(sender, responses.ConnectResult(host=seen.address, port=seen.port, result="open"))]
                 break
-            dials += [(sender, one) for one in seen.dials if failing and one.result != "open"]
+            # A connection that is still waiting cannot be that of a request that has had its response.
+            failures = ("refused", "timed out") if labelled is not None or found.response is None else ("refused",)
+            dials += [(sender, one) for one in seen.dials if failing and one.result in failures]
         owners = [owner.key if (owner := address_user(snapshot, one.host, by)) else None for by, one in dials]
         if not found.forwarding.address:
             if labelled is not None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 from ipaddress import ip_address
 
 from backends.change.network.subnets import read
@@ -17,7 +18,7 @@ from backends.proxy.model import TRAEFIK, Proxy, RouteEffect
 from backends.proxy.traefik import refresh_seconds
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
-from backends.trace.report import PORT, HopResult, TraceHop
+from backends.trace.report import PORT, HopResult
 from backends.trace.url import http
 from backends.trace.url.edge import Step, failed, fault_of, passed, refuses_name, unknown
 from backends.trace.url.evidence import UrlEvidence, address_user
@@ -44,6 +45,8 @@ _SOCKET = "/var/run/docker.sock"
 
 
 def proxy_steps(found: UrlEvidence, response: WebResponse) -> Iterator[Step]:
+    if found.proxy is None and found.dialled is None and found.to_front is not None and found.to_front.fault is None:
+        yield from ((hop, None) for hop in found.to_front.first.hops if hop.name not in (*_REPLACED, "published"))
     route = found.route
     is_visible = found.watched and (route is None or route.scheme == "http")
     if found.proxy is not None and is_visible and not found.forwarding.address and http.redirect(found.url, response):
@@ -57,9 +60,6 @@ def proxy_steps(found: UrlEvidence, response: WebResponse) -> Iterator[Step]:
         yield _check_port(found, response)
         yield from _path(found, response)
         yield _check_backend(found, response)
-    elif found.proxy is None and found.to_front is not None and found.to_front.fault is None:
-        hops = found.to_front.first.hops
-        yield from ((hop, None) for hop in hops if hop.name not in (*_REPLACED, "published"))
     yield _check_response(found, response)
 
 
@@ -139,12 +139,16 @@ def _unowned(found: UrlEvidence, target: str) -> Step:
 def _provider_fault(found: UrlEvidence, proxy: Proxy) -> NetworkFault | None:
     """Returns a fault if Traefik's log says that it cannot read the swarm."""
     errors = [one for one in found.log if "Provider error" in one or "Provider connection error" in one]
-    if not errors or _stale(found):
+    if not errors:
         return None
     fix, why, line = "", "", errors[-1]
     service = found.snapshot.services.get(proxy.workload.key.id)
     if "not a swarm manager" in line:
-        fix, why = proxy.workload.update("--constraint-add", "node.role==manager"), ": it runs on a worker"
+        workers = [
+            one for one in (service.constraints if service else ()) if one.replace(" ", "").startswith("node.role")
+        ]
+        removed = [word for one in workers for word in ("--constraint-rm", one)]
+        fix, why = proxy.workload.update(*removed, "--constraint-add", "node.role==manager"), ": it runs on a worker"
     elif "client version" in line:
         why = ": it is too old for this engine's API, and needs an upgrade"
     elif (
@@ -154,6 +158,8 @@ def _provider_fault(found: UrlEvidence, proxy: Proxy) -> NetworkFault | None:
     ):
         mount = f"type=bind,source={_SOCKET},target={_SOCKET},readonly"
         fix, why = proxy.workload.update("--mount-add", mount), ": Docker's socket is not mounted"
+    if not why and _stale(found):
+        return None  # the error may be over
     return fault_of(found, FaultCause.NO_ROUTER, f"{proxy.name} cannot read the swarm's services{why}.", line, fix=fix)
 
 
@@ -188,12 +194,11 @@ def _check_network(found: UrlEvidence, response: WebResponse) -> Step:
     if used is not None and dialled is not None and (used in shared or dialled.result == "open"):
         return passed(NETWORK, f"{found.front.name} connects on {used.name}, to {dialled.host}")
     seen = (f"it connected to {dialled.host}, on {used.name}",) if used is not None and dialled is not None else ()
-    for one in route.problems if route is not None else ():
-        if one.fault.cause is FaultCause.PROXY_NETWORK and _is_gateway_error(found, response):
-            # The firewall of a container drops its packets to the ingress network before they can be seen.
-            unseen = found.watched and route is not None and any(each.ingress for each in route.networks)
-            if not found.forwarding.address and (one.effect is RouteEffect.UNREACHABLE or seen or unseen):
-                return TraceHop(NETWORK, HopResult.FAIL, one.fault.message, (*seen, *one.fault.evidence)), one.fault
+    is_stuck = _is_gateway_error(found, response) and not found.forwarding.address
+    for one in route.problems if route is not None and is_stuck else ():
+        if one.fault.cause is FaultCause.PROXY_NETWORK and (one.effect is RouteEffect.UNREACHABLE or seen):
+            fault = replace(one.fault, evidence=(*seen, *one.fault.evidence))
+            return failed(NETWORK, fault)
     if seen or not shared or (route is not None and any(one not in shared for one in route.networks)):
         return unknown(
             NETWORK, "; ".join((*seen, f"they share {listing([one.name for one in shared]) or 'no network'}"))
