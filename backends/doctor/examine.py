@@ -20,7 +20,7 @@ from backends.faults.view import SETTLE_TIME, NetworkState, read
 from backends.model import NetworkCheckFault
 from backends.probe.one_shot import OneShotProbes
 from backends.probe.probes import NodeAccess, PrivilegeMethod
-from backends.proxy.model import Route
+from backends.proxy.model import ProxyRoute
 from backends.proxy.reading import read_listeners, read_static_files
 from backends.proxy.routes import intended, route_faults, routes_of
 from backends.proxy.settings import proxies
@@ -183,7 +183,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
     )
 
 
-async def _routes(cluster: Cluster, view: NetworkState) -> list[Route]:
+async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
     """Returns the routes of reverse proxies, compared with the ports on which their backends listen. Sends no HTTP."""
     snapshot = cluster.snapshot
     known = proxies(snapshot, await read_static_files(cluster))
@@ -200,7 +200,7 @@ def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
 
 
 def _passed_checks(
-    view: NetworkState, measured: Measurements, causes: set[FaultCause], routes: Collection[Route]
+    view: NetworkState, measured: Measurements, causes: set[FaultCause], routes: Collection[ProxyRoute]
 ) -> Iterator[str]:
     """Returns the names of the swarm network checks that ran and found no problem."""
     available = {

@@ -9,8 +9,8 @@ from dataclasses import replace
 from backends.faults.fault import FaultCause
 from backends.model import Snapshot
 from backends.proxy import checks
-from backends.proxy.model import Listeners, Proxy, Route, RouteEffect, RouteProblem, Workload, problem
-from backends.proxy.rules import Rule, combined
+from backends.proxy.model import Listeners, ProxyRoute, ReverseProxy, RouteEffect, RouteProblem, Workload, problem
+from backends.proxy.rules import RouterRule, combined
 from backends.proxy.settings import is_true
 from backends.state.wording import listing
 
@@ -24,8 +24,8 @@ _PASSIVE = ("reverse_proxy", "tls", "encode", "log", "header", "handle", "route"
 
 
 def caddy_routes(
-    snapshot: Snapshot, proxy: Proxy, workloads: Sequence[Workload], listeners: Listeners
-) -> Iterator[Route]:
+    snapshot: Snapshot, proxy: ReverseProxy, workloads: Sequence[Workload], listeners: Listeners
+) -> Iterator[ProxyRoute]:
     prefix = re.compile(rf"{re.escape((proxy.settings or {}).get('label-prefix', 'caddy'))}(_\d+)?(\.|$)")
     for owner in workloads:
         labels = {key: value for key, value in owner.labels.items() if prefix.match(key)}
@@ -57,7 +57,7 @@ def _directive(key: str) -> str:
     return re.sub(r"^\d+_|_\d+$", "", key.rpartition(".")[2])
 
 
-def _routes(proxy: Proxy, owner: Workload, labels: Mapping[str, str], key: str) -> Iterator[Route]:
+def _routes(proxy: ReverseProxy, owner: Workload, labels: Mapping[str, str], key: str) -> Iterator[ProxyRoute]:
     """Yields a route for each address of the site that has the label ``key``."""
     parts = key.split(".")
     site, matchers = parts[0], []
@@ -76,35 +76,42 @@ def _routes(proxy: Proxy, owner: Workload, labels: Mapping[str, str], key: str) 
             continue  # a snippet
         address = _ADDRESS.fullmatch(text)
         if address is None:
-            yield Route(proxy, owner, site, text, Rule("Unknown", (text,)), 0, ((0, False), (0, True)))
+            yield ProxyRoute(proxy, owner, site, text, RouterRule("Unknown", (text,)), 0, ((0, False), (0, True)))
             continue
         scheme, host, port, path = address.groups("")
         tls = scheme == "https" or port == "443" or (not scheme and port != "80" and bool(host))
-        rule = combined("&&", [Rule("Host", (host or "*",)), *([_path(path)] if path else []), *matchers])
+        rule = combined("&&", [RouterRule("Host", (host or "*",)), *([_path(path)] if path else []), *matchers])
         priority = len(str(rule)) + (0 if "*" in host or not host else 10_000)
-        entrance = (int(port or (443 if tls else 80)), tls)
-        yield Route(proxy, owner, site, str(rule), rule, priority, (entrance,), middlewares=middlewares)
+        binding = (int(port or (443 if tls else 80)), tls)
+        yield ProxyRoute(proxy, owner, site, str(rule), rule, priority, (binding,), middlewares=middlewares)
 
 
-def _path(pattern: str) -> Rule:
+def _path(pattern: str) -> RouterRule:
     if "*" in pattern[:-1]:
-        return Rule("PathRegexp", (f"^{'.*'.join(map(re.escape, pattern.split('*')))}$",))
-    return Rule("PathPrefix", (pattern[:-1],)) if pattern.endswith("*") else Rule("Path", (pattern,))
+        return RouterRule("PathRegexp", (f"^{'.*'.join(map(re.escape, pattern.split('*')))}$",))
+    return RouterRule("PathPrefix", (pattern[:-1],)) if pattern.endswith("*") else RouterRule("Path", (pattern,))
 
 
-def _named(labels: Mapping[str, str], key: str) -> Rule:
+def _named(labels: Mapping[str, str], key: str) -> RouterRule:
     """Returns a named matcher, such as ``caddy.@api.path``. Only hosts and paths are understood."""
     lines = [[_directive(one), *value.split()] for one, value in labels.items() if one.startswith(f"{key}.")]
     rules = []
     for kind, *values in lines or [labels.get(key, "").split() or [""]]:
-        known = [_path(one) if kind == "path" else Rule("Host", (one,)) for one in values if kind in ("path", "host")]
-        rules.append(combined("||", known) if known else Rule("Unknown", (kind,)))
+        known = [
+            _path(one) if kind == "path" else RouterRule("Host", (one,)) for one in values if kind in ("path", "host")
+        ]
+        rules.append(combined("||", known) if known else RouterRule("Unknown", (kind,)))
     return combined("&&", rules)
 
 
 def _with_backend(
-    snapshot: Snapshot, route: Route, workloads: Sequence[Workload], label: str, value: str, found: list[RouteProblem]
-) -> Route:
+    snapshot: Snapshot,
+    route: ProxyRoute,
+    workloads: Sequence[Workload],
+    label: str,
+    value: str,
+    found: list[RouteProblem],
+) -> ProxyRoute:
     proxy, owner, problems, settings = route.proxy, route.owner, list(found), route.proxy.settings or {}
     if template := _UPSTREAMS.search(value):
         words = template[1].replace('"', "").split()

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 
 from backends.faults.fault import FaultCause
 from backends.model import Snapshot
-from backends.proxy.model import TRAEFIK, Proxy, Route, RouteEffect, RouteProblem, Workload, problem
+from backends.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy, RouteEffect, RouteProblem, Workload, problem
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -42,7 +42,7 @@ def stopped(snapshot: Snapshot, backend: Workload, effect: RouteEffect) -> Route
 
 
 def no_shared_network(
-    snapshot: Snapshot, proxy: Proxy, backend: Workload, wanted: str, label: str, effect: RouteEffect
+    snapshot: Snapshot, proxy: ReverseProxy, backend: Workload, wanted: str, label: str, effect: RouteEffect
 ) -> RouteProblem:
     """Returns the problem of a backend that is on none of the proxy's networks.
 
@@ -68,7 +68,7 @@ def no_shared_network(
     )
 
 
-def wrong_port(route: Route, listening: Mapping[int, bool]) -> RouteProblem | None:
+def wrong_port(route: ProxyRoute, listening: Mapping[int, bool]) -> RouteProblem | None:
     """Returns a problem if the backend listens on other ports than the route's."""
     ports, (label, value) = open_ports(listening), route.port_label
     if route.backend is None or not route.port or not ports or route.port in listening:

@@ -7,23 +7,23 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.proxy.model import TRAEFIK, Proxy, Route, RouteEffect
-from backends.proxy.rules import RoutedRequest, Rule
+from backends.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy, RouteEffect
+from backends.proxy.rules import RoutedRequest, RouterRule
 from backends.proxy.traefik import entry_points
 from backends.state.wording import listing
 
 
-def _best(routes: Iterable[Route], request: RoutedRequest) -> Route | None:
+def _best(routes: Iterable[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
     matching = [one for one in routes if one.matches(request) is not False]
     return max(matching, key=lambda one: (one.accepts(request), bool(one.matches(request)), one.priority), default=None)
 
 
-def chosen_route(routes: Sequence[Route], request: RoutedRequest) -> Route | None:
+def chosen_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
     """Returns the route that the proxy should use for a request."""
     return _best((one for one in routes if one.accepts(request) and not one.having(RouteEffect.IGNORED)), request)
 
 
-def ignored_route(routes: Sequence[Route], request: RoutedRequest) -> Route | None:
+def ignored_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
     """Returns the route that would serve a request if the proxy did not ignore it."""
     chosen = chosen_route(routes, request)
     ignored = _best((one for one in routes if one.having(RouteEffect.IGNORED)), request)
@@ -36,12 +36,12 @@ def ignored_route(routes: Sequence[Route], request: RoutedRequest) -> Route | No
     return ignored
 
 
-def knows_host(routes: Iterable[Route], host: str) -> bool:
+def knows_host(routes: Iterable[ProxyRoute], host: str) -> bool:
     """Returns whether a route names ``host``."""
     return any(host in (name for name, _ in one.places) or f"`{host}`" in one.rule_text for one in routes)
 
 
-def no_route(proxy: Proxy, routes: Sequence[Route], request: RoutedRequest) -> NetworkFault:
+def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedRequest) -> NetworkFault:
     """Explains why no route serves a request."""
     if (ignored := ignored_route(routes, request)) and (found := ignored.having(RouteEffect.IGNORED)):
         return found.fault
@@ -49,12 +49,12 @@ def no_route(proxy: Proxy, routes: Sequence[Route], request: RoutedRequest) -> N
     message = f"No {noun} of {proxy.name} matches {request.host}{request.path}."
     fault = NetworkFault(FaultCause.NO_ROUTER, message, FaultLocation(target=proxy.name))
     if route := _best(routes, request):
-        ways = listing([f"{'HTTPS' if tls else 'HTTP'} on port {port or 'any'}" for port, tls in route.entrances])
+        ways = listing([f"{'HTTPS' if tls else 'HTTP'} on port {port or 'any'}" for port, tls in route.bindings])
         message = (
             f"The {noun} {route.name} on {route.owner.name} matches, but serves only {ways}; "
             f"this is {'HTTPS' if request.tls else 'HTTP'} on port {request.port} of {proxy.name}."
         )
-        return replace(fault, message=message, fix=_add_entrance(route, request))
+        return replace(fault, message=message, fix=_add_binding(route, request))
     if same_host := [one for one in routes if knows_host([one], request.host)]:
         return replace(fault, evidence=tuple(f"{one.owner.name} has {one.rule_text}" for one in same_host[:4]))
     by_host = {host: one for one in routes for host, _ in one.places if host}
@@ -66,29 +66,29 @@ def no_route(proxy: Proxy, routes: Sequence[Route], request: RoutedRequest) -> N
     return replace(fault, evidence=(f"its labels name {listing(sorted(by_host)) or 'no host'}", *evidence))
 
 
-def _add_host(route: Route, near: str, host: str) -> str:
+def _add_host(route: ProxyRoute, near: str, host: str) -> str:
     if route.proxy.kind != TRAEFIK:
         sites = route.owner.labels.get(route.name, "")
         added = next((one.replace(near, host) for one in sites.replace(",", " ").split() if near in one), "")
         return route.owner.relabel({route.name: f"{sites}, {added}"}) if added else ""
-    old, new = Rule("Host", (near,)), Rule("Host", (host,))
+    old, new = RouterRule("Host", (near,)), RouterRule("Host", (host,))
     rule = route.rule_text.replace(str(old), f"{old} || {new}" if route.rule == old else f"({old} || {new})")
     label = f"traefik.http.routers.{route.name}.rule"
     return route.owner.relabel({label: rule}) if rule != route.rule_text else ""
 
 
-def _add_entrance(route: Route, request: RoutedRequest) -> str:
+def _add_binding(route: ProxyRoute, request: RoutedRequest) -> str:
     """Returns a command that makes a Traefik router serve the request too. It never turns off TLS."""
     ports = entry_points(route.proxy) if route.proxy.kind == TRAEFIK else {}
     name = next((name for name, port in ports.items() if port == request.port), "")
-    if not name or (not request.tls and any(tls for _, tls in route.entrances)):
+    if not name or (not request.tls and any(tls for _, tls in route.bindings)):
         return ""
     prefix, options = f"traefik.http.routers.{route.name}", route.options
-    if all(tls == request.tls for _, tls in route.entrances):
-        names = [one for one, port in ports.items() if (port, request.tls) in route.entrances]
+    if all(tls == request.tls for _, tls in route.bindings):
+        names = [one for one, port in ports.items() if (port, request.tls) in route.bindings]
         tls = {f"{prefix}.tls": "true"} if request.tls and not any(one.startswith("tls") for one in options) else {}
         return route.owner.relabel({f"{prefix}.entrypoints": ",".join((*names, name)), **tls})
-    if route.entrances == ((request.port, False),):
+    if route.bindings == ((request.port, False),):
         return route.owner.relabel({f"{prefix}.tls": "true"})
     # A router serves either HTTP or HTTPS, so HTTPS needs a second one.
     copy = {**options, "rule": route.rule_text, "entrypoints": name, "tls": "true"}

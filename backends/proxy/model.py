@@ -8,7 +8,7 @@ from enum import Enum, auto
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.model import Container, Key, Kind, Network, Service, Snapshot
-from backends.proxy.rules import RoutedRequest, Rule
+from backends.proxy.rules import RoutedRequest, RouterRule
 from backends.quoting import command_line
 from backends.redaction import redacted_text
 from backends.state.relations import relations
@@ -71,7 +71,7 @@ def workload_of(snapshot: Snapshot, one: Service | Container) -> Workload:
 
 
 @dataclass(frozen=True, slots=True)
-class Proxy:
+class ReverseProxy:
     """A reverse proxy that is configured by labels."""
 
     kind: str
@@ -133,18 +133,18 @@ def problem(
 
 
 @dataclass(frozen=True, slots=True)
-class Route:
+class ProxyRoute:
     """A router of Traefik or a ``reverse_proxy`` of Caddy, as its labels intend it."""
 
-    proxy: Proxy
+    proxy: ReverseProxy
     owner: Workload
     """Has the labels."""
     name: str
     rule_text: str
-    rule: Rule | None
+    rule: RouterRule | None
     """``None`` if ``rule_text`` cannot be understood."""
     priority: int = 0
-    entrances: tuple[tuple[int, bool], ...] = ()
+    bindings: tuple[tuple[int, bool], ...] = ()
     """(port in the proxy's container, TLS) for each way in. The port is 0 if it is not known."""
     backend: Workload | None = None
     """``None`` if the labels lead elsewhere, to ``upstream``."""
@@ -173,13 +173,13 @@ class Route:
 
     def accepts(self, request: RoutedRequest) -> bool:
         """Returns whether the route applies to the port and protocol of a request."""
-        return any(port in (0, request.port) and tls == request.tls for port, tls in self.entrances)
+        return any(port in (0, request.port) and tls == request.tls for port, tls in self.bindings)
 
     @property
     def places(self) -> list[tuple[str, str]]:
         """The (host, path) pairs that the rule names. Either is empty for any, and a pattern starts with ``~``."""
 
-        def value(matchers: tuple[Rule, ...], kind: str) -> str:
+        def value(matchers: tuple[RouterRule, ...], kind: str) -> str:
             one = next((one for one in matchers if one.name.startswith(kind)), None)
             return "" if one is None else "~" * one.name.endswith("Regexp") + one.arguments[0]
 

@@ -13,7 +13,7 @@ from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from backends.probe.responses import ContainerNetState
-from backends.proxy.model import Listeners, Proxy
+from backends.proxy.model import Listeners, ReverseProxy
 from backends.proxy.settings import StaticFiles, proxies
 from backends.state.relations import relations
 
@@ -26,7 +26,7 @@ async def read_static_files(cluster: Cluster) -> StaticFiles:
     """Returns the static configuration files of the proxies that may have one. Never raises ``BackendError``."""
     snapshot, files = cluster.snapshot, dict[str, tuple[str, str] | None]()
 
-    async def read(proxy: Proxy) -> None:
+    async def read(proxy: ReverseProxy) -> None:
         try:
             async with asyncio.timeout(_TIMEOUT):
                 files[proxy.workload.key.id] = await _static_file(cluster, proxy)
@@ -66,7 +66,7 @@ def _containers(snapshot: Snapshot, key: Key) -> list[tuple[str, str]]:
     return [(one.node_id, one.container_id) for one in sorted(tasks, key=lambda one: one.created or 0.0)]
 
 
-async def _static_file(cluster: Cluster, proxy: Proxy) -> tuple[str, str] | None:
+async def _static_file(cluster: Cluster, proxy: ReverseProxy) -> tuple[str, str] | None:
     """Returns the path and text of the file that Traefik uses; ``None`` if it has none.
 
     Raises ``LookupError`` if the file cannot be read.

@@ -7,18 +7,18 @@ from collections.abc import Iterable, Sequence
 from backends.faults.fault import NetworkFault
 from backends.model import Snapshot
 from backends.proxy.caddy import caddy_routes
-from backends.proxy.model import TRAEFIK, Listeners, Proxy, Route, workload_of
+from backends.proxy.model import TRAEFIK, Listeners, ProxyRoute, ReverseProxy, workload_of
 from backends.proxy.traefik import TraefikRoutes
 
 
-def routes_of(snapshot: Snapshot, proxies: Sequence[Proxy], listeners: Listeners) -> list[Route]:
+def routes_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy], listeners: Listeners) -> list[ProxyRoute]:
     """Returns the routes that labels define for each proxy, with their problems."""
     if not proxies:
         return []
     workloads = [workload_of(snapshot, one) for one in snapshot.services.values() if not one.is_one_off]
     standalone = (one for one in snapshot.containers.values() if not one.service_id and one.state == "running")
     workloads += [workload_of(snapshot, one) for one in standalone]
-    routes: list[Route] = []
+    routes: list[ProxyRoute] = []
     for proxy in proxies:
         if proxy.kind == TRAEFIK:
             routes += TraefikRoutes(snapshot, proxy, workloads, listeners).routes()
@@ -27,10 +27,10 @@ def routes_of(snapshot: Snapshot, proxies: Sequence[Proxy], listeners: Listeners
     return routes
 
 
-def intended(routes: Sequence[Route]) -> list[Route]:
+def intended(routes: Sequence[ProxyRoute]) -> list[ProxyRoute]:
     """Keeps each route only for the proxies with which it works best: the others are not meant to serve it."""
 
-    def rank(route: Route) -> tuple[bool, int]:
+    def rank(route: ProxyRoute) -> tuple[bool, int]:
         return not route.proxy.workload.running, len(route.problems)
 
     best: dict[tuple[str, str, str], tuple[bool, int]] = {}
@@ -40,7 +40,7 @@ def intended(routes: Sequence[Route]) -> list[Route]:
     return [one for one in routes if rank(one) == best[one.owner.key.id, one.name, one.rule_text]]
 
 
-def route_faults(routes: Iterable[Route]) -> list[NetworkFault]:
+def route_faults(routes: Iterable[ProxyRoute]) -> list[NetworkFault]:
     """Returns the first fault of each route, unless the route may be switched off on purpose."""
     firsts = (one.problems[0] for one in routes if one.problems and one.proxy.workload.running and one.owner.running)
     return list({one.fault.message: one.fault for one in firsts if one.certain}.values())

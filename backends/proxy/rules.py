@@ -31,12 +31,12 @@ _SEPARATED = re.compile(r"(\?:)?(\[[\w-]+\]|\\[wd])[+*]\\\.")
 
 
 @dataclass(frozen=True, slots=True)
-class Rule:
+class RouterRule:
     """A matcher with its arguments, or one of the operators ``&&``, ``||`` and ``!`` with its operands."""
 
     name: str
     arguments: tuple[str, ...] = ()
-    operands: tuple[Rule, ...] = ()
+    operands: tuple[RouterRule, ...] = ()
 
     def __str__(self) -> str:
         if not self.operands:
@@ -44,7 +44,7 @@ class Rule:
         parts = [f"({one})" if len(one.operands) > 1 else str(one) for one in self.operands]
         return f"!{parts[0]}" if self.name == "!" else f" {self.name} ".join(parts)
 
-    def evaluate(self, matcher: Callable[[Rule], bool | None]) -> bool | None:
+    def evaluate(self, matcher: Callable[[RouterRule], bool | None]) -> bool | None:
         """Returns whether the rule holds; ``None`` if that depends on a matcher whose result is ``None``."""
         if not self.operands:
             return matcher(self)
@@ -54,13 +54,13 @@ class Rule:
         decisive = self.name == "||"
         return decisive if decisive in results else None if None in results else not decisive
 
-    def alternatives(self) -> list[tuple[Rule, ...]]:
+    def alternatives(self) -> list[tuple[RouterRule, ...]]:
         """Returns up to 32 sets of matchers, each of which satisfies the rule. Negations are left out."""
         if self.name == "||":
             return [found for one in self.operands for found in one.alternatives()][:32]
         if self.name != "&&":
             return [()] if self.name == "!" else [(self,)]
-        sets: list[tuple[Rule, ...]] = [()]
+        sets: list[tuple[RouterRule, ...]] = [()]
         for operand in self.operands:
             more = operand.alternatives()
             sets = [a + b for a in sets for b in more][:32]
@@ -78,7 +78,7 @@ class RoutedRequest:
     port: int = 0
     """The port in the proxy's container."""
 
-    def satisfies(self, matcher: Rule) -> bool | None:
+    def satisfies(self, matcher: RouterRule) -> bool | None:
         """Returns whether the request satisfies one matcher; ``None`` if that is not known."""
         first, path = "".join(matcher.arguments[:1]), unquote(self.path)
         values = [value for name, value in parse_qsl(self.query, keep_blank_values=True) if name == first]
@@ -104,8 +104,8 @@ class RoutedRequest:
         return None
 
 
-def combined(operator: str, operands: list[Rule]) -> Rule:
-    return operands[0] if len(operands) == 1 else Rule(operator, operands=tuple(operands))
+def combined(operator: str, operands: list[RouterRule]) -> RouterRule:
+    return operands[0] if len(operands) == 1 else RouterRule(operator, operands=tuple(operands))
 
 
 def search(pattern: str, text: str) -> bool | None:
@@ -120,7 +120,7 @@ def search(pattern: str, text: str) -> bool | None:
         return None
 
 
-def parse_rule(text: str, syntax: str) -> Rule:
+def parse_rule(text: str, syntax: str) -> RouterRule:
     """Parses a router's rule in the ``syntax`` ``v2`` or ``v3``. Raises ``ValueError`` with the reason."""
     return _converted(_parse(text), _from_v2 if syntax == "v2" else _checked_v3)
 
@@ -128,7 +128,7 @@ def parse_rule(text: str, syntax: str) -> Rule:
 def allows(constraints: str, labels: Mapping[str, str]) -> bool | None:
     """Returns whether labels satisfy a provider's ``constraints``; ``None`` if that is not known."""
 
-    def holds(matcher: Rule) -> bool | None:
+    def holds(matcher: RouterRule) -> bool | None:
         match matcher.name, matcher.arguments:
             case "Label", (name, value):
                 return labels.get(name, "") == value
@@ -163,7 +163,7 @@ def repaired(text: str, syntax: str) -> str:
     return ""
 
 
-def _parse(text: str) -> Rule:
+def _parse(text: str) -> RouterRule:
     tokens = ["", *reversed(_TOKEN.findall(text))]
 
     def take(token: str) -> bool:
@@ -173,17 +173,17 @@ def _parse(text: str) -> Rule:
         if not take(token):
             raise ValueError(f"expected {token} before {tokens[-1] or 'its end'}")
 
-    def operation(operator: str, depth: int) -> Rule:
-        operands: list[Rule] = []
+    def operation(operator: str, depth: int) -> RouterRule:
+        operands: list[RouterRule] = []
         while not operands or take(operator):
             operands.append(operation("&&", depth) if operator == "||" else operand(depth))
         return combined(operator, operands)
 
-    def operand(depth: int) -> Rule:
+    def operand(depth: int) -> RouterRule:
         if depth > _MAX_DEPTH:
             raise ValueError("it is nested too deeply")
         if take("!"):
-            return Rule("!", operands=(operand(depth + 1),))
+            return RouterRule("!", operands=(operand(depth + 1),))
         if take("("):
             inner = operation("||", depth + 1)
             expect(")")
@@ -198,7 +198,7 @@ def _parse(text: str) -> Rule:
             value = tokens.pop()
             arguments.append(value[1:-1] if value[0] == "`" else re.sub(r'\\(["\\])', r"\1", value[1:-1]))
         expect(")")
-        return Rule(name, tuple(arguments))
+        return RouterRule(name, tuple(arguments))
 
     rule = operation("||", 0)
     if tokens[-1]:
@@ -206,15 +206,15 @@ def _parse(text: str) -> Rule:
     return rule
 
 
-def _converted(rule: Rule, convert: Callable[[Rule], Rule]) -> Rule:
+def _converted(rule: RouterRule, convert: Callable[[RouterRule], RouterRule]) -> RouterRule:
     if rule.operands:
-        return Rule(rule.name, operands=tuple(_converted(one, convert) for one in rule.operands))
+        return RouterRule(rule.name, operands=tuple(_converted(one, convert) for one in rule.operands))
     if not rule.arguments[0]:
         raise ValueError(f"{rule.name} has an empty value")
     return convert(rule)
 
 
-def _checked_v3(matcher: Rule) -> Rule:
+def _checked_v3(matcher: RouterRule) -> RouterRule:
     name, first = _V3_NAMES.get(matcher.name.lower()), matcher.arguments[0]
     if name is None:
         raise ValueError(f"Traefik v3 has no matcher {matcher.name}")
@@ -222,10 +222,10 @@ def _checked_v3(matcher: Rule) -> Rule:
         raise ValueError(f"in Traefik v3, {name} takes {'one value' if _V3[name] == (1,) else 'two values'}")
     if name.startswith(("Host", "Path")) and _VARIABLE.search(first.replace("\\p{", "")):
         raise ValueError(f"Traefik v3 has no {{variables}} in {name}")
-    return _checked(Rule(name, matcher.arguments))
+    return _checked(RouterRule(name, matcher.arguments))
 
 
-def _checked(matcher: Rule) -> Rule:
+def _checked(matcher: RouterRule) -> RouterRule:
     first = matcher.arguments[0]
     if matcher.name in ("Path", "PathPrefix") and not first.startswith("/"):
         raise ValueError(f"the path {first} does not start with /")
@@ -234,25 +234,25 @@ def _checked(matcher: Rule) -> Rule:
     return matcher
 
 
-def _from_v2(matcher: Rule) -> Rule:
+def _from_v2(matcher: RouterRule) -> RouterRule:
     name, values = _V2_NAMES.get(matcher.name.lower()), matcher.arguments
     if name is None:
         raise ValueError(f"Traefik v2 has no matcher {matcher.name}")
     if name.startswith("Header"):
         if len(values) % 2:
             raise ValueError(f"{matcher.name} takes a name and a value")
-        return combined("&&", [Rule(name, values[at : at + 2]) for at in range(0, len(values), 2)])
+        return combined("&&", [RouterRule(name, values[at : at + 2]) for at in range(0, len(values), 2)])
     if name == "Query":
-        return combined("&&", [Rule(name, tuple(one.split("=", 1))) for one in values])
+        return combined("&&", [RouterRule(name, tuple(one.split("=", 1))) for one in values])
     return combined("||", [_without_variables(name, one) for one in values])
 
 
-def _without_variables(name: str, value: str) -> Rule:
+def _without_variables(name: str, value: str) -> RouterRule:
     if name == "HostRegexp":
-        return Rule(name, (f"^{''.join(_pattern(value, '[^.]+'))}$",))
+        return RouterRule(name, (f"^{''.join(_pattern(value, '[^.]+'))}$",))
     if name.startswith("Path") and value.startswith("/") and _VARIABLE.search(value):
-        return Rule("PathRegexp", (f"^{''.join(_pattern(value, '[^/]+'))}{'$' if name == 'Path' else ''}",))
-    return _checked(Rule(name, (value,)))
+        return RouterRule("PathRegexp", (f"^{''.join(_pattern(value, '[^/]+'))}{'$' if name == 'Path' else ''}",))
+    return _checked(RouterRule(name, (value,)))
 
 
 def _pattern(template: str, default: str) -> Iterator[str]:

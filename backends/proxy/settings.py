@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, islice
 
 from backends.model import Container, Service, Snapshot
-from backends.proxy.model import CADDY, TRAEFIK, Proxy, workload_of
+from backends.proxy.model import CADDY, TRAEFIK, ReverseProxy, workload_of
 
 #: The static configuration files that were looked for, by the proxy's ID: (path, text), or ``None`` if there is none.
 StaticFiles = Mapping[str, tuple[str, str] | None]
@@ -17,7 +17,7 @@ _DEFAULT_FILES = tuple(f"{folder}/traefik.{end}" for folder in ("/etc/traefik", 
 _MAX_SETTINGS = 5000
 
 
-def proxies(snapshot: Snapshot, files: StaticFiles) -> list[Proxy]:
+def proxies(snapshot: Snapshot, files: StaticFiles) -> list[ReverseProxy]:
     """Returns the services and standalone containers that run Traefik 2 or 3, or caddy-docker-proxy."""
     standalone = (one for one in snapshot.containers.values() if not one.service_id and one.state == "running")
     candidates: Iterator[Service | Container] = chain(snapshot.services.values(), standalone)
@@ -38,7 +38,7 @@ def proxies(snapshot: Snapshot, files: StaticFiles) -> list[Proxy]:
                 if name.startswith("CADDY_")
             }
             if settings.get("mode") != "controller":
-                found.append(Proxy(CADDY, workload_of(snapshot, one), settings=settings))
+                found.append(ReverseProxy(CADDY, workload_of(snapshot, one), settings=settings))
     return [one for one in found if one.version[:1] != (1,)]
 
 
@@ -53,7 +53,7 @@ def _traefik(
     words: Sequence[str],
     env: Mapping[str, str],
     files: StaticFiles,
-) -> Proxy:
+) -> ReverseProxy:
     flags = _flags(words)
     named = flags.pop("configfile", "")
     paths = (*([posixpath.join("/", named)] if named else []), *_DEFAULT_FILES)
@@ -76,7 +76,7 @@ def _traefik(
         swarm = any(key.startswith("providers.swarm") for key in settings)
         version = (3,) if swarm else (2,) if "providers.docker.swarmmode" in settings else ()
     arguments = one.args if isinstance(one, Service) and settings is flags else ()
-    return Proxy(TRAEFIK, workload_of(snapshot, one), version, settings, paths, arguments)
+    return ReverseProxy(TRAEFIK, workload_of(snapshot, one), version, settings, paths, arguments)
 
 
 def _flags(words: Sequence[str]) -> dict[str, str]:

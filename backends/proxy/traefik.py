@@ -11,8 +11,8 @@ from difflib import get_close_matches
 from backends.faults.fault import FaultCause
 from backends.model import Network, Snapshot
 from backends.proxy import checks
-from backends.proxy.model import Listeners, Proxy, Route, RouteEffect, RouteProblem, Workload, problem
-from backends.proxy.rules import Rule, allows, parse_rule, repaired, required_labels
+from backends.proxy.model import Listeners, ProxyRoute, ReverseProxy, RouteEffect, RouteProblem, Workload, problem
+from backends.proxy.rules import RouterRule, allows, parse_rule, repaired, required_labels
 from backends.proxy.settings import is_true
 from backends.proxy.traefik_labels import TraefikLabels, read_labels, traefik_only
 from backends.quoting import join
@@ -23,7 +23,7 @@ _PORT = "loadbalancer.server.port"
 
 
 @dataclass(slots=True)
-class _Source:
+class _LabelSource:
     """The labels of one service or container, as one provider reads them."""
 
     owner: Workload
@@ -41,7 +41,7 @@ class _Source:
         return self.labels.group("services") or {self.name: {}}
 
 
-def entry_points(proxy: Proxy) -> dict[str, int]:
+def entry_points(proxy: ReverseProxy) -> dict[str, int]:
     """Returns the TCP port of each entry point by its lower-case name; empty if the settings were not read."""
     ports = {}
     for key, value in (proxy.settings or {}).items():
@@ -51,7 +51,7 @@ def entry_points(proxy: Proxy) -> dict[str, int]:
     return ports if ports or proxy.settings is None else {"http": 80}
 
 
-def refresh_seconds(proxy: Proxy) -> int:
+def refresh_seconds(proxy: ReverseProxy) -> int:
     """Returns how often Traefik polls the swarm."""
     settings = proxy.settings or {}
     value = settings.get("providers.swarm.refreshseconds") or settings.get("providers.docker.swarmmoderefreshseconds")
@@ -61,7 +61,9 @@ def refresh_seconds(proxy: Proxy) -> int:
 class TraefikRoutes:
     """Computes the routes of one proxy, including those that Traefik ignores because of a problem."""
 
-    def __init__(self, snapshot: Snapshot, proxy: Proxy, workloads: Sequence[Workload], listeners: Listeners) -> None:
+    def __init__(
+        self, snapshot: Snapshot, proxy: ReverseProxy, workloads: Sequence[Workload], listeners: Listeners
+    ) -> None:
         self._snapshot, self._proxy, self._listeners = snapshot, proxy, listeners
         self._settings = settings = proxy.settings or {}
         providers = {key.split(".")[1] for key in settings if key.startswith("providers.")}
@@ -72,13 +74,13 @@ class TraefikRoutes:
         self._reads_containers = proxy.settings is None or ("docker" in providers and not swarm_mode)
         self._entry_points = entry_points(proxy)
         self._sources = [source for one in workloads if (source := self._source(one)) is not None]
-        self._defined: dict[str, dict[str, list[_Source]]] = defaultdict(lambda: defaultdict(list))
+        self._defined: dict[str, dict[str, list[_LabelSource]]] = defaultdict(lambda: defaultdict(list))
         for source in self._sources:
             for kind in ("routers", "services", "middlewares"):
                 for name in source.services if kind == "services" else source.labels.group(kind):
                     self._defined[kind][name].append(source)
 
-    def routes(self) -> Iterator[Route]:
+    def routes(self) -> Iterator[ProxyRoute]:
         for source in self._sources:
             routers = source.labels.group("routers")
             if not routers and source.labels.has("http.services.", "enable") and not source.labels.has("tcp.", "udp."):
@@ -92,13 +94,13 @@ class TraefikRoutes:
 
     # -- services and containers -----------------------------------------------------------------------------
 
-    def _provider(self, source: _Source) -> str:
+    def _provider(self, source: _LabelSource) -> str:
         return self._swarm_provider if source.swarm else "docker"
 
-    def _setting(self, source: _Source, name: str, default: str = "") -> str:
+    def _setting(self, source: _LabelSource, name: str, default: str = "") -> str:
         return self._settings.get(f"providers.{self._provider(source)}.{name}", default)
 
-    def _source(self, owner: Workload) -> _Source | None:
+    def _source(self, owner: Workload) -> _LabelSource | None:
         """Returns the labels of ``owner`` if it is meant to be routed, and the reasons why Traefik ignores them."""
         own, inner = traefik_only(owner.labels), traefik_only(owner.container_labels)
         if not own and not inner:
@@ -116,7 +118,7 @@ class TraefikRoutes:
                 why = "Traefik reads only the containers of its own node"
                 why = why if self._reads_containers else "Traefik's Swarm provider reads only service labels"
                 problems.append(replace(checks.misplaced(owner, inner | own, why), certain=not is_local))
-        source = _Source(owner, read_labels(owner, labels), swarm, problems)
+        source = _LabelSource(owner, read_labels(owner, labels), swarm, problems)
         enable = source.labels.values.get("enable")
         if enable is None and not source.labels.has("http.routers.") and not self._exposes_by_default(source):
             return None
@@ -141,14 +143,14 @@ class TraefikRoutes:
             )
         return source
 
-    def _exposes_by_default(self, source: _Source) -> bool:
+    def _exposes_by_default(self, source: _LabelSource) -> bool:
         return self._proxy.settings is not None and is_true(self._setting(source, "exposedbydefault", "true"))
 
     def _knows_swarm_labels(self) -> bool:
         """``traefik.swarm.*`` exists since 3.2.2. A shorter version stands for its newest release."""
         return (*self._proxy.version, 99, 99)[:3] >= (3, 2, 2)
 
-    def _uses_virtual_ip(self, source: _Source) -> bool:
+    def _uses_virtual_ip(self, source: _LabelSource) -> bool:
         return any(is_true(source.labels.values.get(f"{one}.lbswarm", "")) for one in ("docker", "swarm"))
 
     def _no_swarm_provider(self, owner: Workload) -> RouteProblem:
@@ -168,7 +170,7 @@ class TraefikRoutes:
         certain = self._reads_containers  # without any provider for labels, they are meant for another proxy
         return problem(FaultCause.NO_ROUTER, owner, "no Swarm provider", message, fix, hint, certain=certain)
 
-    def _exclusions(self, source: _Source, enable: str | None) -> Iterator[RouteProblem]:
+    def _exclusions(self, source: _LabelSource, enable: str | None) -> Iterator[RouteProblem]:
         owner, name = source.owner, self._proxy.name
         fix = owner.relabel({"traefik.enable": "true"}) if source.swarm else ""
         if enable is not None and not is_true(enable):
@@ -187,7 +189,7 @@ class TraefikRoutes:
             message = f"{name} ignores {owner.name}, whose labels do not satisfy the constraint {constraints}."
             yield problem(FaultCause.NO_ROUTER, owner, "excluded by a constraint", message, fix, certain=False)
 
-    def _missing_ports(self, source: _Source) -> Iterator[RouteProblem]:
+    def _missing_ports(self, source: _LabelSource) -> Iterator[RouteProblem]:
         owner = source.owner
         if not source.swarm or (source.labels.has("tcp.", "udp.") and not source.labels.has("http.")):
             return
@@ -211,18 +213,18 @@ class TraefikRoutes:
 
     # -- routers ---------------------------------------------------------------------------------------------
 
-    def _route(self, source: _Source, name: str, options: Mapping[str, str]) -> Route:
+    def _route(self, source: _LabelSource, name: str, options: Mapping[str, str]) -> ProxyRoute:
         problems = list(source.problems)
         text, rule = self._rule(source, name, options, problems)
         middlewares = _items(options.get("middlewares", ""))
-        route = Route(
+        route = ProxyRoute(
             self._proxy,
             source.owner,
             name,
             text,
             rule,
             int(value) if re.fullmatch(r"-?[1-9]\d{0,18}", value := options.get("priority", "")) else len(text),
-            self._entrances(source, name, options, problems),
+            self._bindings(source, name, options, problems),
             middlewares=middlewares,
             options=options,
         )
@@ -242,8 +244,8 @@ class TraefikRoutes:
         return self._with_backend(route, target, service.partition("@")[0], problems)
 
     def _rule(
-        self, source: _Source, name: str, options: Mapping[str, str], problems: list[RouteProblem]
-    ) -> tuple[str, Rule | None]:
+        self, source: _LabelSource, name: str, options: Mapping[str, str], problems: list[RouteProblem]
+    ) -> tuple[str, RouterRule | None]:
         text = options.get("rule", "")
         if not text:
             text = self._setting(source, "defaultrule", _DEFAULT_RULE)
@@ -265,8 +267,8 @@ class TraefikRoutes:
         problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, fix, f"rule: {text}"))
         return text, parse_rule(meant, syntax or "v3") if meant else None
 
-    def _entrances(
-        self, source: _Source, name: str, options: Mapping[str, str], problems: list[RouteProblem]
+    def _bindings(
+        self, source: _LabelSource, name: str, options: Mapping[str, str], problems: list[RouteProblem]
     ) -> tuple[tuple[int, bool], ...]:
         tls = is_true(options.get("tls", "")) or any(key.startswith("tls.") for key in options)
         ports = self._entry_points
@@ -293,8 +295,8 @@ class TraefikRoutes:
         prefix = f"entrypoints.{entry_point}.http.tls"
         return any(key.startswith(prefix) and value.lower() != "false" for key, value in self._settings.items())
 
-    def _duplicates(self, source: _Source, name: str, options: Mapping[str, str]) -> Iterator[RouteProblem]:
-        def definition(one: _Source) -> dict[str, str]:
+    def _duplicates(self, source: _LabelSource, name: str, options: Mapping[str, str]) -> Iterator[RouteProblem]:
+        def definition(one: _LabelSource) -> dict[str, str]:
             return {"service": next(iter(one.services)), **one.labels.group("routers")[name]}
 
         rivals = [one for one in self._defined["routers"][name] if not one.problems and one.swarm == source.swarm]
@@ -309,8 +311,8 @@ class TraefikRoutes:
             yield problem(FaultCause.INVALID_LABELS, owner, "duplicate router", message, fix)
 
     def _reference(
-        self, source: _Source, router: str, kind: str, text: str, all: Sequence[str], problems: list[RouteProblem]
-    ) -> _Source | None:
+        self, source: _LabelSource, router: str, kind: str, text: str, all: Sequence[str], problems: list[RouteProblem]
+    ) -> _LabelSource | None:
         """Returns the labels that define the service or middleware ``text``, one of ``all`` that a router names."""
         name, _, provider = text.partition("@")
         if provider not in ("", "docker", "swarm"):
@@ -339,7 +341,9 @@ class TraefikRoutes:
 
     # -- backends --------------------------------------------------------------------------------------------
 
-    def _with_backend(self, route: Route, target: _Source, service: str, problems: list[RouteProblem]) -> Route:
+    def _with_backend(
+        self, route: ProxyRoute, target: _LabelSource, service: str, problems: list[RouteProblem]
+    ) -> ProxyRoute:
         options, backend = target.services[service], target.owner
         if url := options.get("loadbalancer.server.url"):
             return replace(route, upstream=url, problems=tuple(problems))
@@ -357,7 +361,7 @@ class TraefikRoutes:
             problems.append(wrong)
         return replace(route, problems=tuple(problems))
 
-    def _networks(self, source: _Source, problems: list[RouteProblem]) -> tuple[Network, ...]:
+    def _networks(self, source: _LabelSource, problems: list[RouteProblem]) -> tuple[Network, ...]:
         """Returns the networks among which Traefik picks: the selected one if the backend is on it, else all."""
         proxy, backend, values = self._proxy, source.owner, source.labels.values
         modern = self._knows_swarm_labels() and source.swarm
@@ -393,7 +397,7 @@ class TraefikRoutes:
         return candidates
 
 
-def _relabel(source: _Source, router: str, option: str, value: str) -> str:
+def _relabel(source: _LabelSource, router: str, option: str, value: str) -> str:
     return source.owner.relabel({f"traefik.http.routers.{router}.{option}": value}) if value and source.swarm else ""
 
 

@@ -9,7 +9,7 @@ from backends.probe.probes import NodeAccess
 from backends.probe.responses import ConnectResult, LookupResult
 from backends.probe.web import Forwarding, WebResponse
 from backends.proxy.matching import chosen_route
-from backends.proxy.model import Proxy, Route
+from backends.proxy.model import ProxyRoute, ReverseProxy
 from backends.proxy.rules import RoutedRequest
 from backends.state.relations import relations
 from backends.trace.ends import TraceEnd, TraceEndpoint
@@ -50,9 +50,9 @@ class UrlEvidence:
     front: TraceEnd | None = None
     """The service or container behind ``entry``: a proxy, or the server itself."""
     front_port: int = 0
-    proxy: Proxy | None = None
+    proxy: ReverseProxy | None = None
     """Set if the labels of ``front`` are understood."""
-    routes: list[Route] = field(default_factory=list)
+    routes: list[ProxyRoute] = field(default_factory=list)
     forwardings: dict[str, Forwarding] = field(default_factory=dict)
     """What each container of ``front`` did during the request, by name."""
     sender: TraceEndpoint | None = None
@@ -75,7 +75,7 @@ class UrlEvidence:
         return RoutedRequest(self.url.host, self.url.path, self.url.query, self.url.tls, self.front_port)
 
     @property
-    def route(self) -> Route | None:
+    def route(self) -> ProxyRoute | None:
         """The route that the labels select, unless the request was seen to go to another service."""
         route = chosen_route(self.routes, self.request)
         if route is not None and route.backend is not None and self.forwarding.address:

@@ -19,7 +19,7 @@ from backends.model import Key, Kind
 from backends.probe import responses
 from backends.probe.web import Forwarding, WebResponse
 from backends.proxy.matching import ignored_route
-from backends.proxy.model import Proxy, RouteEffect
+from backends.proxy.model import ReverseProxy, RouteEffect
 from backends.proxy.reading import read_listeners, read_static_files
 from backends.proxy.routes import routes_of
 from backends.proxy.settings import proxies
@@ -32,7 +32,7 @@ from backends.trace.url.evidence import UrlEvidence, address_user, node_addresse
 from backends.trace.url.http import RESPONSE_SECONDS, is_served
 
 #: Seconds for a connection, and for the request before the tests of its path begin.
-_CONNECT_SECONDS, _PATIENCE = 1.2, 1.0
+_CONNECT_SECONDS, _SLOW_SECONDS = 1.2, 1.0
 #: Seconds after which tests are abandoned if the outcome is clear, and if it is not.
 _HEALTHY_SECONDS, _FAILING_SECONDS = 1.8, 9.0
 #: Maximum numbers of addresses and of the proxy's containers that are tested.
@@ -144,7 +144,7 @@ class UrlTester:
             await others
         found.entry = first_open(inside or nodes)
 
-    def _find_front(self, known: Sequence[Proxy]) -> None:
+    def _find_front(self, known: Sequence[ReverseProxy]) -> None:
         found, snapshot = self._found, self._found.snapshot
         if found.entry in found.nodes:
             front = publisher(snapshot, found.url.port, found.nodes[found.entry])
@@ -176,7 +176,7 @@ class UrlTester:
         watches = [self._start(self._watch(one, ready[one.name])) for one in senders if one.name in ready]
         await asyncio.gather(*(one.wait() for one in ready.values()))
         request = self._start(self._get(found.client, found.entry, found.url.port, tls=found.url.tls, insecure=True))
-        await asyncio.wait([request], timeout=_PATIENCE)
+        await asyncio.wait([request], timeout=_SLOW_SECONDS)
         # The later tests connect from the proxy too, so the watch must end first.
         for node_id in {one.node_id for one in senders if one.name in ready}:
             self._start(self._cluster.inside.request(node_id, Forwarding, "http_unwatch", marker=self._marker))

@@ -1,4 +1,4 @@
-"""Judges an HTTP response and its certificate."""
+"""Evaluates an HTTP response and its certificate."""
 
 from __future__ import annotations
 

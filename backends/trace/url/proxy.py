@@ -14,7 +14,7 @@ from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.probe.web import WebResponse
 from backends.proxy.matching import chosen_route, ignored_route, no_route
-from backends.proxy.model import TRAEFIK, Proxy, RouteEffect
+from backends.proxy.model import TRAEFIK, ReverseProxy, RouteEffect
 from backends.proxy.traefik import refresh_seconds
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
@@ -117,7 +117,7 @@ def _check_route(found: UrlEvidence, response: WebResponse) -> Step:
 
 
 def _unowned(found: UrlEvidence, target: str) -> Step:
-    """Judges a failed connection of the proxy to an address that no service or container has."""
+    """Evaluates a failed connection of the proxy to an address that no service or container has."""
     assert found.dialled is not None
     assert found.front is not None
     front, address = found.front, ip_address(found.dialled.host)
@@ -136,7 +136,7 @@ def _unowned(found: UrlEvidence, target: str) -> Step:
     return failed(ROUTE, fault_of(found, FaultCause.NOT_LISTENING, message, hint))
 
 
-def _provider_fault(found: UrlEvidence, proxy: Proxy) -> NetworkFault | None:
+def _provider_fault(found: UrlEvidence, proxy: ReverseProxy) -> NetworkFault | None:
     """Returns a fault if Traefik's log says that it cannot read the swarm."""
     errors = [one for one in found.log if "Provider error" in one or "Provider connection error" in one]
     if not errors:

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
+from urllib.parse import quote
 
 from msgspec import Struct
 
 from backends.model import Key, Kind, Snapshot
-from backends.proxy.model import Route, RouteEffect
+from backends.proxy.model import ProxyRoute, RouteEffect
 from backends.proxy.routes import intended, routes_of
 from backends.proxy.settings import StaticFiles, proxies
 from backends.quoting import command_line
 from backends.redaction import redacted_text
 from backends.state.relations import relations
 from backends.state.wording import listing
-from backends.trace.url.address import TracedUrl, parse_url
 from tui.details.sheet import Sheet, one_row
 from tui.render import Detail, RenderContext
 from tui.tables.cells import name_column, text_column
@@ -30,7 +31,7 @@ _STATES = ("failing", "degraded", "inactive", "unknown", "valid")
 class RouteRow(Struct, frozen=True):
     """One host and path of a route."""
 
-    route: Route
+    route: ProxyRoute
     host: str
     path: str
     url: str
@@ -54,7 +55,7 @@ def _rows(snapshot: Snapshot, files: StaticFiles) -> Iterator[RouteRow]:
             yield RouteRow(route, host, path, _url(snapshot, route, host, path), *_state(route))
 
 
-def _state(route: Route) -> tuple[str, str]:
+def _state(route: ProxyRoute) -> tuple[str, str]:
     if not route.proxy.workload.running:
         return "failing", "proxy not running"
     for problem in route.problems[:1]:
@@ -66,13 +67,19 @@ def _state(route: Route) -> tuple[str, str]:
     return ("unknown", "configuration not read") if route.proxy.settings is None else ("valid", "")
 
 
-def _url(snapshot: Snapshot, route: Route, host: str, path: str) -> str:
+def _url(snapshot: Snapshot, route: ProxyRoute, host: str, path: str) -> str:
     published = {one.target: one.port for one in relations(snapshot).ports_of(route.proxy.workload.key)}
-    # An entrance whose port is not known may not have TLS.
-    port, tls = max(route.entrances, key=lambda one: (one[0] in published, bool(one[0]) == one[1]), default=(0, False))
-    suffix = f":{published.get(port, port)}" if port else ""
-    url = parse_url(f"http{'s' * tls}://{host}{suffix}{path}")
-    return str(url) if isinstance(url, TracedUrl) and not path.startswith("~") else ""
+    # A binding whose port is not known may not have TLS.
+    port, tls = max(route.bindings, key=lambda one: (one[0] in published, bool(one[0]) == one[1]), default=(0, False))
+    port = published.get(port, port)
+    suffix = "" if port in (0, 443 if tls else 80) else f":{port}"
+    is_literal = re.fullmatch(r"[a-z0-9_.-]+", host) and not path.startswith("~")
+    return f"http{'s' * tls}://{host}{suffix}{quote(path) or '/'}" if is_literal else ""
+
+
+def _place_cell(row: RouteRow, ctx: RenderContext) -> Line:
+    """Marks the routes without TLS, since a host often has one of each."""
+    return line(("http://" if row.url.startswith("http:") else "", "muted"), redacted_text(row.place))
 
 
 def _state_cell(row: RouteRow, ctx: RenderContext) -> Line:
@@ -138,13 +145,12 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
         affected=affected_by(_DEPENDS),
         depends=_DEPENDS,
         columns=(
-            name_column("route", "HOST AND PATH", 36, lambda r, ctx: redacted_text(r.place), narrow=25),
-            text_column("service", "SERVICE", 24, lambda r, ctx: r.service, keep=True, sort_key="V", narrow=18),
+            name_column("route", "HOST AND PATH", 28, _place_cell, lambda r, ctx: r.place),
+            text_column("service", "SERVICE", 18, lambda r, ctx: r.service, keep=True, sort_key="V"),
             Column(
                 "port", "PORT", 5, lambda r, ctx: str(r.route.port or ""), lambda r, ctx: r.route.port, "r", keep=True
             ),
-            text_column("scheme", "SCHEME", 6, lambda r, ctx: r.url.partition(":")[0], "muted", drop_order=2),
-            text_column("proxy", "PROXY", 14, lambda r, ctx: r.route.proxy.name, "muted", drop_order=1),
+            text_column("proxy", "PROXY", 14, lambda r, ctx: r.route.proxy.name, "muted", wide=True),
             Column("state", "STATE", 0, _state_cell, lambda r, ctx: _STATES.index(r.state), keep=True, sort_key="S"),
         ),
         order=("route",),

@@ -1,0 +1,166 @@
+"""Routes and their problems, from labels and settings. ``tests/walk/test_url_walk.py`` has those that need Traefik."""
+
+from __future__ import annotations
+
+import shlex
+from typing import Any
+
+import pytest
+
+from backends.model import Network, Service, Snapshot
+from backends.model.service import MountSpec, ServiceNetwork
+from backends.proxy.matching import chosen_route, ignored_route, no_route
+from backends.proxy.model import ProxyRoute
+from backends.proxy.routes import intended, route_faults, routes_of
+from backends.proxy.rules import RoutedRequest
+from backends.proxy.settings import StaticFiles, proxies
+
+ROUTER, PORT = "traefik.http.routers.web", "traefik.http.services.web.loadbalancer.server.port"
+LABELS = {"traefik.enable": "true", f"{ROUTER}.rule": "Host(`a.test`)", PORT: "80"}
+
+
+def service(name: str, networks: str = "public", **fields: Any) -> Service:
+    attached = tuple(ServiceNetwork(target=one) for one in networks.split())
+    return Service(id=name, name=name, networks=attached, **fields)
+
+
+def traefik(*args: str, name: str = "proxy", image: str = "traefik:v3.5", **fields: Any) -> Service:
+    return service(name, image=image, args=args, **fields)
+
+
+PROXY = traefik("--providers.swarm")
+CADDY = service("caddy", image="lucaslorentz/caddy-docker-proxy:ci-alpine")
+
+
+def routes(
+    *services: Service, files: StaticFiles | None = None, ports: dict[int, bool] | None = None
+) -> list[ProxyRoute]:
+    networks = {name: Network(id=name, name=name, driver="overlay", scope="swarm") for name in ("public", "back")}
+    snapshot = Snapshot(services={one.id: one for one in services}, networks=networks)
+    return intended(routes_of(snapshot, proxies(snapshot, files or {}), {"web": ports or {}}))
+
+
+def causes(*services: Service, **options: Any) -> list[str]:
+    return [one.cause.value for one in route_faults(routes(*services, **options))]
+
+
+@pytest.mark.parametrize(
+    "services",
+    [
+        [PROXY, service("web", labels=LABELS), service("db", "back")],
+        [
+            PROXY,
+            service("web", labels={key.upper().replace("TRAEFIK", "traefik"): value for key, value in LABELS.items()}),
+        ],
+        [PROXY, service("web", "back", labels=LABELS | {"traefik.enable": "false"})],
+        [PROXY, service("web", labels=LABELS, has_counts=True, replicas=0)],
+        [PROXY, service("web", labels=LABELS, container_labels=LABELS)],
+        [PROXY, service("web", labels=LABELS | {f"{ROUTER}.middlewares": "auth@file", "traefik.port": "1"})],
+        [PROXY, service("db", labels={"traefik.enable": "true", "traefik.tcp.routers.db.rule": "HostSNI(`*`)"})],
+        [PROXY, traefik("--providers.swarm", name="inner", networks="back"), service("web", "back", labels=LABELS)],
+        [traefik("--providers.swarm.network", "public"), service("web", "public back", labels=LABELS)],
+        [traefik(env=("TRAEFIK_PROVIDERS_SWARM_NETWORK=public",)), service("web", "public back", labels=LABELS)],
+        [traefik("--providers.swarm.constraints=Label(`zone`, `a`)"), service("web", "back", labels=LABELS)],
+        [
+            traefik("--providers.docker.swarmMode", image="traefik:2.11"),
+            service("web", labels=LABELS | {f"{ROUTER}.rule": "Host(`a`,`b`)"}),
+        ],
+        [traefik(configs=(("static", "/etc/traefik/traefik.yml"),)), service("web", "public back", labels=LABELS)],
+        [service("web", "back", labels=LABELS)],
+    ],
+)
+def test_working_or_intended_setup_has_no_fault(services: list[Service]) -> None:
+    assert causes(*services) == []
+
+
+@pytest.mark.parametrize(
+    ("path", "text"),
+    [
+        ("/etc/traefik/traefik.yml", "providers:\n  swarm:\n    exposedByDefault: false\n"),
+        ("/etc/traefik/traefik.toml", "[providers.swarm]\nexposedByDefault = false\n"),
+    ],
+)
+def test_configuration_file_replaces_the_arguments(path: str, text: str) -> None:
+    proxy = traefik("--providers.swarm", mounts=(MountSpec(type="bind", target="/etc/traefik"),))
+    web = service("web", labels={key: value for key, value in LABELS.items() if key != "traefik.enable"})
+    assert causes(proxy, web, files={"proxy": (path, text)}) == ["no-router"]
+    assert causes(proxy, web, files={"proxy": None}) == []
+    assert routes(proxy, web, files={"proxy": (path, "[")})[0].proxy.settings is None
+
+
+@pytest.mark.parametrize(
+    ("image", "prefix"), [("traefik:v3.2.1", "docker"), ("traefik:v3.5", "swarm"), ("traefik", "docker")]
+)
+def test_network_label_suits_the_version(image: str, prefix: str) -> None:
+    (fault,) = route_faults(
+        routes(traefik("--providers.swarm", image=image), service("web", "public back", labels=LABELS))
+    )
+    assert fault.fix == f"docker service update --label-add traefik.{prefix}.network=public web"
+
+
+def test_port_is_wrong_only_if_others_are_open() -> None:
+    web = service("web", labels=LABELS)
+    assert causes(PROXY, web, ports={8080: True, 9100: True}) == ["port-label"]
+    assert causes(PROXY, web, ports={80: False, 9100: True}) == causes(PROXY, web, ports={}) == []
+
+
+def test_fix_quotes_labels_and_never_shows_a_secret() -> None:
+    rule = "Host(`a.test`) && Path(`/$(id)';`)"
+    (fault,) = route_faults(routes(PROXY, service("web", container_labels=LABELS | {f"{ROUTER}.rule": rule})))
+    assert f"{ROUTER}.rule={rule}" in shlex.split(fault.fix)
+    users = {"traefik.http.middlewares.auth.basicauth.users": "ops:$apr1$H6uskkkW$IgXLP6ewTrSuBkTrqE8wj/"}
+    (fault,) = route_faults(routes(PROXY, service("web", container_labels=LABELS | users)))
+    assert (fault.cause.value, fault.fix) == ("misplaced-labels", "")
+
+
+def test_longer_rule_wins_unless_it_is_ignored_or_outranked() -> None:
+    api = {"traefik.http.routers.api.rule": "Host(`a.test`) && PathPrefix(`/api`)"}
+    port, request = (
+        {"traefik.http.services.api.loadbalancer.server.port": "80"},
+        RoutedRequest("a.test", "/api", port=80),
+    )
+
+    def owners(labels: dict[str, str], web: dict[str, str] = LABELS) -> list[str]:
+        found = routes(PROXY, service("web", labels=web), service("api", labels=labels))
+        return [one.owner.name if one else "" for one in (chosen_route(found, request), ignored_route(found, request))]
+
+    assert owners(api | port) == ["api", ""]
+    assert owners(api) == ["web", "api"]
+    assert owners(api | port, LABELS | {f"{ROUTER}.priority": "99"}) == ["web", ""]
+
+
+def test_fix_never_turns_off_tls() -> None:
+    found = routes(PROXY, service("web", labels=LABELS | {f"{ROUTER}.tls.certresolver": "acme"}))
+    fault = no_route(found[0].proxy, found, RoutedRequest("a.test", "/", port=80))
+    assert ("serves only HTTPS" in fault.message, fault.fix) == (True, "")
+
+
+def test_caddy_sites_and_paths() -> None:
+    labels = {
+        "caddy_0": "a.test, http://b.test",
+        "caddy_0.1_handle_path": "/api/*",
+        "caddy_0.1_handle_path.0_reverse_proxy": "{{upstreams 8080}}",
+        "caddy_1": "c.test",
+        "caddy_1.@docs.path": "/docs",
+        "caddy_1.reverse_proxy": "@docs {{upstreams https}}",
+        "caddy_2": "www.a.test",
+        "caddy_2.redir": "https://a.test",
+        "caddy_3.email": "ops@a.test",
+    }
+    assert [(*one.places[0], *one.bindings[0], one.port) for one in routes(CADDY, service("web", labels=labels))] == [
+        ("a.test", "/api/", 443, True, 8080),
+        ("b.test", "/api/", 80, False, 8080),
+        ("c.test", "/docs", 443, True, 443),
+        ("www.a.test", "", 443, True, 0),
+    ]
+
+
+def test_caddy_faults() -> None:
+    labels = {"caddy": "a.test", "caddy.reverse_proxy": "{{upstreams}}"}
+    (port,) = route_faults(routes(CADDY, service("web", labels=labels), ports={3000: True}))
+    assert port.fix == "docker service update --label-add 'caddy.reverse_proxy={{upstreams 3000}}' web"
+    assert causes(CADDY, service("web", "back", labels=labels)) == ["proxy-network"]
+    assert causes(CADDY, service("web", "public back", labels=labels)) == []
+    assert causes(CADDY, service("web", "public back", labels=labels | {"caddy_ingress_network": "back"})) == [
+        "proxy-network"
+    ]

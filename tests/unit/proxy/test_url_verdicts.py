@@ -1,0 +1,101 @@
+"""A cause is named only if the response agrees with it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from backends.model import Network, Service, Snapshot
+from backends.probe.responses import LookupResult
+from backends.probe.web import Forwarding, WebResponse
+from backends.proxy.routes import routes_of
+from backends.proxy.settings import proxies
+from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
+from backends.trace.report import TraceReport
+from backends.trace.url import TracedUrl
+from backends.trace.url.evaluate import report
+from backends.trace.url.evidence import UrlEvidence
+from tests.unit.proxy.test_routes import LABELS, PROXY, service
+
+NODE, BALANCER = "192.0.2.1", "192.0.2.99"
+HEALTHY, APART = service("web", labels=LABELS), service("web", "back", labels=LABELS)
+MISPLACED = service("web", container_labels=LABELS)
+OK, BAD_GATEWAY, NO_ROUTER = (
+    WebResponse(status=200),
+    WebResponse(status=502),
+    WebResponse(status=404, go_not_found=True),
+)
+
+
+def traced(web: Service, response: WebResponse, **fields: Any) -> TraceReport:
+    networks = {name: Network(id=name, name=name, driver="overlay", scope="swarm") for name in ("public", "back")}
+    snapshot = Snapshot(services={"proxy": PROXY, "web": web}, networks=networks)
+    (proxy,), task = proxies(snapshot, {}), TraceEndpoint("proxy.1", "n", "c")
+    values = {
+        "lookup": LookupResult(name="a.test", result="ok"),
+        "addresses": (NODE,),
+        "nodes": {NODE: "n"},
+        "connected": {NODE: "open", BALANCER: "open"},
+        "entry": NODE,
+        "response": response,
+        "front": TraceEnd("proxy", endpoints=(task,), networks=(networks["public"],)),
+        "front_port": 80,
+        "proxy": proxy,
+        "routes": routes_of(snapshot, [proxy], {}),
+        "forwardings": {task.name: Forwarding()},
+        "backend": end_of(snapshot, web.key) if web.labels else None,
+    }
+    return report(UrlEvidence(snapshot, TracedUrl("http", "a.test", 80), TraceEndpoint("node", "n"), **values | fields))
+
+
+def outcome(found: TraceReport) -> str:
+    return found.fault.cause.value if found.fault is not None else found.verdict.value
+
+
+@pytest.mark.parametrize(
+    ("web", "response", "expected"),
+    [
+        (APART, BAD_GATEWAY, "proxy-network"),
+        (APART, NO_ROUTER, "unknown"),
+        (MISPLACED, NO_ROUTER, "misplaced-labels"),
+        (MISPLACED, BAD_GATEWAY, "unknown"),
+        (HEALTHY, BAD_GATEWAY, "unknown"),
+        (HEALTHY, NO_ROUTER, "unknown"),
+        (HEALTHY, WebResponse(failed="response", error="timed out"), "unknown"),
+        (HEALTHY, WebResponse(status=200, failed="body", error="timed out"), "unknown"),
+        (HEALTHY, WebResponse(status=401), "reached"),
+        (HEALTHY, WebResponse(status=301, location="https://a.test/"), "reached"),
+        (HEALTHY, WebResponse(status=301, location="/"), "http-error"),
+    ],
+)
+def test_labels_and_response(web: Service, response: WebResponse, expected: str) -> None:
+    assert outcome(traced(web, response)) == expected
+
+
+def test_url_that_works_is_reached_with_a_remark() -> None:
+    found = traced(APART, OK)
+    assert (outcome(found), [one.cause.value for one in found.remarks]) == ("reached", ["proxy-network"])
+
+
+def test_404_of_a_backend_in_go_is_not_a_missing_router() -> None:
+    seen = {"proxy.1": Forwarding(address="10.0.1.5", port=80, status=404)}
+    assert outcome(traced(HEALTHY, NO_ROUTER, forwardings=seen)) == "http-error"
+
+
+@pytest.mark.parametrize(
+    ("web", "inside", "outside", "expected"),
+    [
+        (MISPLACED, NO_ROUTER, OK, "reached"),
+        (MISPLACED, NO_ROUTER, NO_ROUTER, "misplaced-labels"),
+        (HEALTHY, OK, BAD_GATEWAY, "http-error"),
+    ],
+)
+def test_name_that_points_outside(web: Service, inside: WebResponse, outside: WebResponse, expected: str) -> None:
+    assert outcome(traced(web, inside, addresses=(BALANCER,), outside=BALANCER, outside_response=outside)) == expected
+
+
+def test_name_that_does_not_resolve_is_never_reached() -> None:
+    missing = {"addresses": (), "lookup": LookupResult(name="a.test", result="no such name")}
+    assert outcome(traced(HEALTHY, OK, **missing)) == "name-not-found"
+    assert outcome(traced(APART, BAD_GATEWAY, **missing)) == "proxy-network"
