@@ -50,7 +50,7 @@ class EndpointIndex:
                 self.virtual[entry["NetworkID"], entry["Addr"].partition("/")[0]] = service
             for entry in service_networks(service["Spec"]):
                 for name in (service["Spec"]["Name"], *(entry.get("Aliases") or ())):
-                    self._by_name.setdefault((entry["Target"], name), service)
+                    self._by_name.setdefault((entry["Target"], name.lower()), service)
 
     def has(self, network: str, address: str) -> bool:
         """Returns whether an address is in use on a network."""
@@ -70,13 +70,15 @@ class EndpointIndex:
 
     def resolve(self, container: Obj, name: str) -> list[str]:
         """Resolves a name as Docker's embedded DNS server would for a container; empty if the name is unknown."""
-        for network in (one["NetworkID"] for one in container["NetworkSettings"]["Networks"].values()):
+        asked = name.lower().removesuffix(".")
+        for network_name, entry in container["NetworkSettings"]["Networks"].items():
+            network, name = entry["NetworkID"], asked.removesuffix(f".{network_name.lower()}")
             service = self._by_name.get((network, name.removeprefix("tasks.")))
             if service is not None and (targets := self.targets(network, service)):
                 virtual = virtual_ip(service, network)
                 return [virtual] if virtual and not name.startswith("tasks.") else targets
             for endpoint in self.by_network[network].values():
-                if endpoint.container is not None and name in _names(endpoint.container, network):
+                if endpoint.container is not None and name in map(str.lower, _names(endpoint.container, network)):
                     return [endpoint.address]
         return []
 

@@ -10,7 +10,7 @@ from backends.fake.endpoints import FakeEndpoint
 from backends.fake.engine_json import Obj
 from backends.fake.kernel import Nic, interfaces_of, route_to
 from backends.fake.network_faults import delivery_stages, overlay_stages
-from backends.fake.probe import _Namespace as FakeNamespace
+from backends.fake.probe import FakeNamespace as FakeNamespace
 from backends.fake.probe import handle_request
 from backends.fake.world import FakeHost, World
 

@@ -57,7 +57,7 @@ def handle_request(world: World, node_id: str, request: Obj) -> Obj:
     """
     host = world.machine_of(node_id)
     try:
-        response = _HANDLERS[request["do"]](_Namespace.find(world, host, request.get("at", "")), request)
+        response = _HANDLERS[request["do"]](FakeNamespace.find(world, host, request.get("at", "")), request)
         return apply_faults(world, request["do"], host, response)
     except OSError as error:
         return {"problem": str(error)}
@@ -68,7 +68,7 @@ def handle_request(world: World, node_id: str, request: Obj) -> Obj:
 
 
 @dataclass(frozen=True)
-class _Namespace:
+class FakeNamespace:
     """A simulated network namespace in which to run a diagnostic, such as a ping.
 
     It can be a node's namespace, a container's, or one of Docker's internal ones, such as ``ingress_sbox``.
@@ -82,7 +82,7 @@ class _Namespace:
     interfaces: list[Nic]
 
     @classmethod
-    def find(cls, world: World, host: FakeHost, at: str) -> _Namespace:
+    def find(cls, world: World, host: FakeHost, at: str) -> FakeNamespace:
         """Returns the simulated network namespace named by ``at``.
 
         ``at`` is a container ID, a Docker namespace such as ``ingress_sbox``, or empty for the node's own. If there is
@@ -163,7 +163,7 @@ def _notify_sniffers(
                 sniffer.captured[stage, source.address, target.address, text] += 1
 
 
-def _mark(namespace: _Namespace, request: Obj) -> Obj:
+def _mark(namespace: FakeNamespace, request: Obj) -> Obj:
     """Simulates sending test packets to other nodes, each with a payload that a packet sniffer can recognize.
 
     Port 0 stands for ESP (IPsec).
@@ -175,7 +175,7 @@ def _mark(namespace: _Namespace, request: Obj) -> Obj:
     return {"problems": [""] * len(request["to"])}
 
 
-def _container(namespace: _Namespace, request: Obj) -> Obj:
+def _container(namespace: FakeNamespace, request: Obj) -> Obj:
     container = namespace.container
     if container is None:
         raise OSError("the container does not run here")
@@ -220,7 +220,7 @@ def _sockets(container: Obj, rows: list[FakeConnection]) -> Iterator[Obj]:
         }
 
 
-def _node(namespace: _Namespace, request: Obj) -> Obj:
+def _node(namespace: FakeNamespace, request: Obj) -> Obj:
     world, host = namespace.world, namespace.host
     held = [
         [container["NetworkSettings"]["SandboxKey"].rpartition("/")[2], _ip_of(nic), nic.peer]
@@ -252,7 +252,7 @@ def _node(namespace: _Namespace, request: Obj) -> Obj:
     }
 
 
-def _overlay(namespace: _Namespace, request: Obj) -> Obj:
+def _overlay(namespace: FakeNamespace, request: Obj) -> Obj:
     network, host = namespace.network, namespace.host
     if network is None:
         raise OSError("this node is not on that network")
@@ -271,7 +271,7 @@ def _overlay(namespace: _Namespace, request: Obj) -> Obj:
     }
 
 
-def _balancer(namespace: _Namespace, request: Obj) -> Obj:
+def _balancer(namespace: FakeNamespace, request: Obj) -> Obj:
     network, world, index = namespace.network, namespace.world, endpoint_index(namespace.world)
     if network is None:
         raise OSError("this node is not on that network")
@@ -299,7 +299,7 @@ def _balanced(world: World, host: FakeHost, targets: dict[str, list[str]]) -> It
                 yield [conn.local, conn.remote]
 
 
-def _routes(namespace: _Namespace, request: Obj) -> Obj:
+def _routes(namespace: FakeNamespace, request: Obj) -> Obj:
     routes: list[Obj] = []
     for address in request["to"]:
         nic, gateway = route_to(namespace.interfaces, address)
@@ -310,7 +310,7 @@ def _routes(namespace: _Namespace, request: Obj) -> Obj:
     return {"routes": routes}
 
 
-def _connect(namespace: _Namespace, request: Obj) -> Obj:
+def _connect(namespace: FakeNamespace, request: Obj) -> Obj:
     results, protocol, limit = [], request.get("protocol") or "tcp", request["limit"]
     for host, port in request["to"]:
         result = {"host": host, "port": port, "result": "timed out", "ms": limit * 1000}
@@ -336,17 +336,17 @@ def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> b
         if any(
             (one["Protocol"], one["PublishedPort"], one["PublishMode"]) == (protocol, port, "ingress") for one in ports
         ):
-            mesh = _Namespace.find(world, entry, "ingress_sbox")
+            mesh = FakeNamespace.find(world, entry, "ingress_sbox")
             nic, endpoint = mesh.reach(address)
             return bool(nic and endpoint and mesh.round_trip(nic, endpoint, protocol, f"{port} {protocol}"))
     return True
 
 
-def _ms(namespace: _Namespace, endpoint: FakeEndpoint) -> float:
+def _ms(namespace: FakeNamespace, endpoint: FakeEndpoint) -> float:
     return 0.08 if endpoint.host is namespace.host else 0.4 + len(endpoint.host.name) % 5 / 20
 
 
-def _ping(namespace: _Namespace, request: Obj) -> Obj:
+def _ping(namespace: FakeNamespace, request: Obj) -> Obj:
     results, timed_out, index = [], False, endpoint_index(namespace.world)
     for size in request["sizes"]:
         for host in request["to"]:
@@ -371,7 +371,7 @@ def pings(world: World, host: FakeHost, container_id: str, address: str) -> bool
     return bool(handle_request(world, host.node_id, request).get("pinged", [{}])[0].get("result") == "ok")
 
 
-def _resolve(namespace: _Namespace, request: Obj) -> Obj:
+def _resolve(namespace: FakeNamespace, request: Obj) -> Obj:
     results, container = [], namespace.container
     for name in request["names"]:
         result = {"name": name, "addresses": [], "by": "", "full": name, "result": "no such name", "ms": 0.7}
@@ -386,7 +386,7 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
     return {"named": results}
 
 
-def _dials(namespace: _Namespace, request: Obj) -> Obj:
+def _dials(namespace: FakeNamespace, request: Obj) -> Obj:
     """Simulates watching which addresses and ports a container tries to connect to."""
     listens = {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)}
     rows = [one for one in namespace.connections if one.port not in listens and one.state in (_CLOSED, _CONNECTING)]
@@ -398,19 +398,19 @@ def _dials(namespace: _Namespace, request: Obj) -> Obj:
     return {"dialled": dials, "takes": request["limit"]}
 
 
-def _connect_result(namespace: _Namespace, address: str, port: int) -> str:
+def _connect_result(namespace: FakeNamespace, address: str, port: int) -> str:
     return str(_connect(namespace, {"to": [(address, port)], "limit": 1})["connected"][0]["result"])
 
 
 def _proxied(world: World, proxy: Obj, host: str) -> web.ProxiedRequest:
     def connect(container: Obj, address: str, port: int) -> str:
         machine = next(one for one in world.hosts.values() if container["Id"] in one.containers)
-        return _connect_result(_Namespace.find(world, machine, container["Id"]), address, port)
+        return _connect_result(FakeNamespace.find(world, machine, container["Id"]), address, port)
 
     return web.proxied(world, proxy, host, connect)
 
 
-def _http_get(namespace: _Namespace, request: Obj) -> Obj:
+def _http_get(namespace: FakeNamespace, request: Obj) -> Obj:
     world, address, port = namespace.world, request["address"], request["port"]
     if (result := _connect_result(namespace, address, port)) != "open":
         return {"failed": "connect", "error": result}
@@ -422,7 +422,7 @@ def _http_get(namespace: _Namespace, request: Obj) -> Obj:
     return web.response(world, request, _proxied(world, proxy, request["host"]).status if proxy else 200)
 
 
-def _http_watch(namespace: _Namespace, request: Obj) -> Obj:
+def _http_watch(namespace: FakeNamespace, request: Obj) -> Obj:
     """Responds at once with what the container will do with the request for ``host``."""
     proxy = web.proxy_of(namespace.world, 443) if request["tls"] else None
     status, sender, dial = _proxied(namespace.world, proxy, request["host"]) if proxy else (0, "", None)
@@ -431,12 +431,12 @@ def _http_watch(namespace: _Namespace, request: Obj) -> Obj:
     return {"dials": [dial]} | ({"address": dial["host"], "port": dial["port"], "status": 200} if status == 200 else {})
 
 
-def _rules(namespace: _Namespace, request: Obj) -> Obj:
+def _rules(namespace: FakeNamespace, request: Obj) -> Obj:
     of_node = namespace.container is None and namespace.network is None
     return rules(namespace.world, namespace.host) if of_node else {}
 
 
-_HANDLERS: dict[str, Callable[[_Namespace, Obj], Obj]] = {
+_HANDLERS: dict[str, Callable[[FakeNamespace, Obj], Obj]] = {
     "process": lambda namespace, request: {"pid": 1},
     "container": _container,
     "node": _node,

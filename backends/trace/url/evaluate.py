@@ -47,7 +47,7 @@ def report(found: UrlEvidence) -> TraceReport:
         client,
         url,
         fault.message if fault is not None else _summary(found, hops, served=served),
-        (UrlPath(client, target, hops, fault, served),),
+        (UrlPath(client, target, hops, fault, served=served),),
         _impact(found, fault, outer, inner, inside),
         nodes=found.access,
         remarks=tuple(dict.fromkeys(remarks)),

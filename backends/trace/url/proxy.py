@@ -18,6 +18,7 @@ from backends.proxy.model import TRAEFIK, ReverseProxy, RouteEffect
 from backends.proxy.traefik import refresh_seconds
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
+from backends.trace.path import VIRTUAL
 from backends.trace.report import PORT, HopResult
 from backends.trace.url import http
 from backends.trace.url.edge import Step, failed, fault_of, passed, refuses_name, unknown
@@ -40,7 +41,6 @@ _CLIENT_CAUSES = frozenset(
         FaultCause.IDLE_TIMEOUT,
     }
 )
-_VIRTUAL_IP = "virtual IP"
 _SOCKET = "/var/run/docker.sock"
 
 
@@ -235,7 +235,7 @@ def _path(found: UrlEvidence, response: WebResponse) -> Iterator[Step]:
         fault = None
     route = found.route
     for hop in found.to_backend.first.hops:
-        if hop.name == _VIRTUAL_IP and route is not None and not route.virtual_ip:
+        if hop.name == VIRTUAL and route is not None and not route.virtual_ip:
             fault = None if hop.result is HopResult.FAIL else fault
         elif hop.result is HopResult.FAIL and fault is not None:
             yield hop, fault
