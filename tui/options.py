@@ -67,6 +67,7 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("volumes", "list the volumes of all nodes, and what uses each"),
     ("configs", "list configs, and the services that use each"),
     ("secrets", "list secrets, and the services that use each"),
+    ("routes", "list the hosts and paths of reverse proxies, with their services and state"),
     ("top", "list the busiest containers of all nodes, sampled for one second"),
     ("stats", "measure CPU, memory, network and disk of containers, tasks or services"),
     ("flows", "list traffic flows and the networks they use"),

@@ -75,6 +75,7 @@ SHARED_ROWS = tuple(row for row in GLOBAL_OPTIONS if row[0] in SHARED)
 
 OPTIONS: dict[str, tuple[Option, ...]] = {
     **dict.fromkeys(("nodes", "services", "networks", "stacks", "images", "volumes", "configs", "secrets"), _LIST),
+    "routes": _LIST,
     "ps": (("--all", "-a", "", "include stopped containers"), *_LIST),
     "tasks": (("--all", "-a", "", "include past tasks that the swarm still keeps"), *_LIST),
     "top": (("--follow", "", "", "keep measuring until Ctrl-C"), *_LIST),
