@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from itertools import pairwise
 from typing import NamedTuple
 
 from backends.firewall import commands, iptables
@@ -162,8 +163,10 @@ def _ufw_delete(chain: Chain, rule: FirewallRule, ufw_rules: str) -> str:
 
 
 def zone_option(chains: tuple[Chain, ...]) -> str:
-    """Returns the ``--zone`` option for the last zone that a packet has entered; empty if there is none."""
-    for chain in reversed(chains):
+    """Returns the ``--zone`` option for the zone that a packet has entered; empty if there is none."""
+    # With iptables, the chains of policies are named like those of zones. Only a zone is entered from ``…_ZONES``.
+    zones = [after for chain, after in pairwise(chains) if "_ZONES" in chain.name]
+    for chain in reversed((*chains, *zones)):
         match = FIREWALLD_CHAIN.fullmatch(chain.name)
         if match and not match[1] and f"{chain.name}_allow" in chain.siblings:
             return f"--zone={match[2]}"
@@ -175,8 +178,9 @@ def _firewalld(hit: RuleHit) -> RuleFix:
     if chain.table == "firewalld_policy_drop":
         return RuleFix(FIREWALLD, ("firewall-cmd --panic-off",), "firewalld is in panic mode, or is reloading")
     match = FIREWALLD_CHAIN.fullmatch(chain.name)
-    is_policy, is_explicit = bool(match and match[1]), bool(match and match[3])
-    where = f"--policy={match[2]}" if match and is_policy else zone_option(hit.visited)
+    where, is_explicit = zone_option(hit.visited), bool(match and match[3])
+    is_policy = bool(match and (match[1] or (chain.program != "nft" and where != f"--zone={match[2]}")))
+    where = f"--policy={match[2]}" if match and is_policy else where
     listing = f"see {command_line('firewall-cmd', *filter(None, [where]), '--list-all')}"
     if rule.effect in (RuleEffect.DNAT, RuleEffect.REDIRECT) and where and not rule.tests("saddr", "daddr"):
         (address, port), ports = nat_target(rule), "".join(rule.values("dport"))

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import msgspec
 import pytest
 
+from backends.firewall.decide import decide
+from backends.firewall.packet import FirewallPacket, Traversal
+from backends.probe.responses import Rules
 from tests.lab import firewalls, sample
 from tests.lab import lab as labs
 from tests.lab.engine_api import wait_for
@@ -17,7 +22,7 @@ from tests.lab.firewalls import FIREWALLD, NFT, UFW
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
-from tests.lab.relay import CREATE, as_ops, slow
+from tests.lab.relay import CREATE, REPOSITORY, as_ops, slow
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.test_headless_walk import objects, run
 
@@ -153,6 +158,35 @@ def test_the_printed_rules_make_a_default_deny_node_work(swarm: Lab, format: str
         wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
     finally:
         shell(swarm, node, _RESET[node])
+
+
+#: A namespace behind the node, as a virtual machine would be, that serves port 80.
+_GUEST = """
+ip netns add guest; ip link add guest up type veth peer name eth0 netns guest; ip addr add 10.77.0.1/24 dev guest
+ip -n guest link set eth0 up; ip -n guest addr add 10.77.0.2/24 dev eth0; ip -n guest route add default via 10.77.0.1
+nsenter --net=/run/netns/guest busybox httpd -p 80
+"""
+
+
+@pytest.mark.parametrize("node", ["ufw", "firewalld"])
+def test_forwarded_traffic_is_admitted(swarm: Lab, node: str) -> None:
+    def connects() -> bool:
+        attempt = "timeout 2 bash -c 'exec 3<>/dev/tcp/10.77.0.2/80' && echo open || true"
+        return "open" in swarm.manager.run("sh", "-c", attempt)
+
+    # GIVEN a node that routes to a guest
+    shell(swarm, node, _GUEST)
+    shell(swarm, "plain", f"ip route replace 10.77.0.0/24 via {swarm.nodes[node].address}")
+    assert not connects()
+    # WHEN the fix is run THEN the guest is reached
+    read = "import json; from backends.on_node import firewall; print(json.dumps(firewall.rules()))"
+    text = swarm.nodes[node].run("env", f"PYTHONPATH={REPOSITORY}", sys.executable, "-c", read)
+    packet = FirewallPacket(Traversal.FORWARD, "tcp", swarm.manager.address, "10.77.0.2", 0, 80, 60, "eth0", "guest")
+    fix = decide(msgspec.json.decode(text, type=Rules), packet).fix
+    assert fix.startswith({"ufw": "ufw route allow", "firewalld": "firewall-cmd --permanent --new-policy"}[node])
+    shell(swarm, node, fix)
+    assert connects()
+    wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
 
 
 def test_flushed_rules_of_docker_are_reported(swarm: Lab) -> None:

@@ -51,6 +51,12 @@ def test_firewalld_accepts_what_its_zone_allows(change: dict) -> None:
     assert decide(Rules(nftables=FIREWALLD), replace(VXLAN, **change)).outcome is FirewallOutcome.ACCEPTS
 
 
+def test_with_iptables_a_policy_of_firewalld_is_not_taken_for_a_zone() -> None:
+    rules = ["INPUT -j INPUT_ZONES", "INPUT_ZONES -g IN_home", "IN_home -j IN_extra", "IN_home -j REJECT"]
+    rules += ["IN_home_allow -j RETURN", "IN_extra -j RETURN", "IN_extra_allow -j RETURN"]
+    assert decide(saved(*rules), VXLAN).fix.startswith("firewall-cmd --zone=home ")
+
+
 def test_neighbour_discovery_is_neither_an_echo_nor_tracked() -> None:
     packet = replace(VXLAN, protocol="icmp", source="fd00::1", destination="fd00::2", is_discovery=True)
     rules = ("icmpv6 type echo-request accept", "ct state new,established accept", "drop")
