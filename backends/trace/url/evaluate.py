@@ -38,8 +38,9 @@ def report(found: UrlEvidence) -> TraceReport:
     served = bool(found.addresses) and last.result is HopResult.PASS and last.name in (edge.OUTSIDE, proxy.RESPONSE)
     fault = _cause(found, outer, inner)
     served = served and fault is None
-    remarks = list(edge.edge_remarks(found))
+    remarks: list[NetworkFault] = []
     if served:
+        remarks += edge.edge_remarks(found)
         remarks += [*([inner] if inner is not None and _is_ours(found) else []), *proxy.proxy_remarks(found)]
     hops = _hops(before, inside, inner, served=served)
     target = f"{found.backend.name}:{found.backend_port}" if found.backend is not None and found.backend_port else url

@@ -34,7 +34,7 @@ from backends.trace.url.http import RESPONSE_SECONDS, is_served
 #: Seconds for a connection, and for the request before the tests of its path begin.
 _CONNECT_SECONDS, _SLOW_SECONDS = 1.2, 1.0
 #: Seconds after which tests are abandoned if the outcome is clear, and if it is not.
-_HEALTHY_SECONDS, _FAILING_SECONDS = 1.8, 9.0
+_HEALTHY_SECONDS, _FAILING_SECONDS = 1.8, 8.0
 #: Maximum numbers of addresses and of the proxy's containers that are tested.
 _MAX_ADDRESSES, _MAX_SENDERS = 40, 12
 _LOG_ERROR = re.compile(r"\bERR\b|\[(error|crit|alert)\]|level\W+error", re.IGNORECASE)
