@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from backends.access.names import is_address
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.probe.web import ServerCertificate, WebResponse
+from backends.proxy.checks import stopped
+from backends.proxy.model import RouteEffect, workload_of
 from backends.state.wording import duration, listing
 from backends.trace.report import HopResult, TraceHop
 from backends.trace.url import http
@@ -80,6 +82,9 @@ def check_published(found: UrlEvidence) -> Step:
         return unknown(PUBLISHED, f"no service publishes port {port}, so the swarm was not tested")
     tested = {found.place(one): outcome for one, outcome in found.connected.items() if one in found.nodes}
     details = [f"{name}: {outcome}" for name, outcome in tested.items()] if set(tested.values()) != {"open"} else []
+    if result != "open" and found.front is not None and found.front.service is not None and not found.front.endpoints:
+        workload = workload_of(found.snapshot, found.front.service)
+        return failed(PUBLISHED, stopped(found.snapshot, workload, RouteEffect.IGNORED).fault)
     front, response = found.to_front, found.response
     # A small request may pass where a large response does not, and docker-proxy accepts for a port that is closed.
     broken = response is not None and response.failed and not (found.dialled and response.failed == "response")

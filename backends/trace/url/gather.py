@@ -169,7 +169,8 @@ class UrlTester:
     async def _follow_request(self) -> None:
         found = self._found
         if found.connected.get(found.entry) != "open":
-            self._traces.append(self._start(self._trace_front()))
+            if not is_explained(found):
+                self._traces.append(self._start(self._trace_front()))
             return
         senders = found.front.endpoints[:_MAX_SENDERS] if found.front is not None else ()
         ready = {one.name: asyncio.Event() for one in senders if one.id and one.node_id in self._reachable}
