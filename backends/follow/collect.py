@@ -45,6 +45,10 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
     if journey is None:
         return None
     request = request_leg(journey)
+    if (further := _unwatched(journey, request.transits[-1])) is not None:
+        plan = replace(plan, namespaces=(*plan.namespaces, further))
+        journey = await _capture(probes, plan) or journey
+        request = request_leg(journey)
     steps = (*journey.request, *journey.reply, *journey.steps("arp request"))
     namespaces = {plan.client, *(one.namespace for one in steps), *(one.host for one in plan.namespaces)}
     before = await _read_rules(probes, namespaces & journey.captures.keys())
@@ -64,7 +68,7 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
             at=transit.namespace.at,
             source=packet.source,
             destination=transit.destination,
-            interface=packet.in_interface,
+            interface="" if packet.in_interface == "lo" else packet.in_interface,  # it was routed when it was sent
             protocol=packet.protocol,
             source_port=packet.source_port,
             port=transit.translated[1] if transit.translated else packet.port,
@@ -78,6 +82,16 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
     request = await inspect_all(request)
     reply = reply_leg(journey, request)
     return FollowedPacket(journey, request, await inspect_all(reply) if reply is not None else None, rules, before)
+
+
+def _unwatched(journey: Journey, last: Transit) -> PathNamespace | None:
+    """Returns the container that NAT or a route has led the packet to, if there was no capture in it."""
+    space, address = last.namespace, last.destination
+    name = journey.plan.held.get(space.node_id, {}).get(address)
+    watched = (one for one in journey.captures if one.node_id == space.node_id)
+    if name is None or any(address in journey.addresses(one) for one in watched):
+        return None
+    return PathNamespace(space.node_id, name, space.node, f"the container with {address}")
 
 
 async def _capture(probes: NodeProbePool, plan: FollowPlan) -> Journey | None:

@@ -249,7 +249,7 @@ def _arp_filters(
             Traversal.OUTPUT if outgoing else Traversal.INPUT, "arp", start, end, is_reply=start == target
         )
         packet = replace(packet, out_interface=name) if outgoing else replace(packet, in_interface=name)
-        sent = replace(packet, protocol="icmp") if ":" in target else packet
+        sent = replace(packet, protocol="icmp", is_discovery=True) if ":" in target else packet
         decision = _decide(followed, link.namespace, sent)
         if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
             yield stack.firewall_fault(link.namespace, replace(packet, destination=target), decision)
@@ -260,7 +260,7 @@ def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) 
     choice, journey = routes.choice_of(transit), followed.journey
     if choice is None or choice.route is None or not sender.details.up:
         return None
-    silent = f"{transit.next_hop} does not respond to ARP on {sender.details.name}"
+    silent = f"{transit.next_hop} does not respond to {_lookup(transit)} on {sender.details.name}"
     if choice.is_special:
         return routes.blame_choice(transit, choice, silent)
     if choice.route.gateway and sender.details.carrier and journey.peer(sender) is None:
@@ -269,6 +269,10 @@ def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) 
     if choice.route.gateway and journey.is_node_local(sender):
         return replace(routes.blame_choice(transit, choice, silent), fix=routes.default_route(journey, transit))
     return None
+
+
+def _lookup(transit: Transit) -> str:
+    return "neighbour discovery" if ":" in transit.next_hop else "ARP"
 
 
 def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]:
@@ -322,7 +326,7 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
     tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel]
     if last.departure is None and last.routing is not None and last.routing.next_mac == "" and ends is not None:
         message = (
-            f"Nothing responds to {space} at {last.next_hop}: its ARP requests on {ends[0].details.name} get no reply."
+            f"Nothing responds to {space} at {last.next_hop}: {_lookup(last)} on {ends[0].details.name} gets no reply."
         )
         hint = (
             "switches and hypervisors drop the MAC addresses of macvlan containers unless told otherwise"
@@ -364,6 +368,6 @@ def _unread(followed: FollowedPacket) -> str:
         if last.departure is None and not (leg is followed.reply and not leg.steps):
             decision = last.decision()
             if decision is None or decision.outcome is not FirewallOutcome.ACCEPTS:
-                why = decision.note or decision.rule if decision is not None else "its rules could not be read"
+                why = decision.rule or decision.note if decision is not None else "its rules could not be read"
                 return f"the firewall of {last.namespace} is not ruled out: {why}"
     return ""

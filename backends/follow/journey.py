@@ -11,8 +11,8 @@ from typing import NamedTuple
 from backends.probe.packet_responses import LinkDetails, NamespaceCapture, PacketSighting
 from backends.quoting import command_line, quote
 
-#: An overlay's namespace is named after this many characters of its ID.
-_OVERLAY_NAME = 10
+#: Lengths of the names that Docker gives to the namespaces of overlays and of containers.
+_OVERLAY_NAME, _SANDBOX_NAME = 10, 12
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +40,7 @@ class PathNamespace:
         """Wraps a shell command, so that it runs in this namespace when it is run on the node."""
         if not self.at or not command:
             return command
-        if self.is_balancer:
+        if self.is_balancer or len(self.at) == _SANDBOX_NAME:
             enter = f"nsenter --net=/run/docker/netns/{quote(self.at)}"
         elif len(self.at) == _OVERLAY_NAME:
             enter = f"nsenter --net=$(ls /run/docker/netns/*-{quote(self.at)})"
@@ -67,8 +67,8 @@ class FollowPlan:
     node_addresses: Mapping[str, str] = field(default_factory=dict)
     data_port: int = 4789
     encrypted: bool = False
-    held: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    """The addresses of all containers, by node ID."""
+    held: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """By node ID, the addresses of all containers, each with the name of its namespace."""
     attempts: int = 4
     """How often the packet is sent if it gets a reply, to catch a loss that is not total. With 0 it is sent once, and
     followed even then.

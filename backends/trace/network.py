@@ -30,7 +30,12 @@ def check(pair: Pair) -> HopOutcome:
         if not pair.works and (cut := _interface_fault(pair, shared) or _route_fault(pair, shared)):
             return failed(NETWORK, cut)
         return passed(NETWORK, f"both are on {shared.name}{f', {shared.subnets[0]}' if shared.subnets else ''}")
-    if pair.works or (pair.fate is not None and pair.fate.delivered):
+    fate = pair.fate
+    # Docker's own isolation has no fix. Any other obstacle on the target's node means that somebody routes the address.
+    arrives = fate is not None and fate.certain and pair.b is not None and pair.node(pair.b) in fate.nodes
+    if pair.works or (
+        fate is not None and (fate.delivered or (arrives and pair.cross_node and fate.fault and fate.fault.fix))
+    ):
         return passed(NETWORK, f"they share no network, but {pair.address} is routed")
     if not pair.a.id:
         return _from_node(pair)

@@ -105,7 +105,7 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
         {id: view.address(id) for id in view.snapshot.nodes},
         view.data_port,
         any(one.encrypted for one in used),
-        {id: frozenset(address for _, address, _ in view.nodes[id].held) for id in nodes},
+        {id: {address: name for name, address, _ in view.nodes[id].held} for id in nodes},
         0 if path.succeeds else _LOSS_ATTEMPTS if is_intermittent else 4,
     )
 

@@ -92,6 +92,7 @@ def test_fault_is_named_and_its_fix_works(bench, name):
         bench.run(fault.node, fault.undo, check=False)
 
 
+@slow
 def test_hung_engine_is_a_remark_if_the_connection_works(bench):
     worker = bench.lab.nodes[W]
     worker.stop_engine()
@@ -99,5 +100,4 @@ def test_hung_engine_is_a_remark_if_the_connection_works(bench):
         report = bench.trace(f"{M} {W}:8080")
     finally:
         worker.cont_engine()
-    print(report["seconds"])
     assert (report["verdict"], [one["cause"] for one in report["remarks"]]) == ("reached", ["engine-hung"]), report

@@ -43,7 +43,18 @@ def shop() -> Iterator[Lab]:
 def _create(lab: Lab, name: str, node: str, *options: str) -> None:
     where = f"--constraint=node.hostname=={node}"
     lab.manager.docker(
-        "service", "create", "-q", "--no-resolve-image", "--network=back", where, "--name", name, *options, BOX
+        "service",
+        "create",
+        "-q",
+        "--no-resolve-image",
+        "--network=back",
+        "--stop-grace-period=0s",
+        "--update-monitor=1s",
+        where,
+        "--name",
+        name,
+        *options,
+        BOX,
     )
 
 
@@ -104,7 +115,7 @@ def _small_link(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def _no_virtual_ip(lab: Lab) -> Iterator[None]:
-    """Blocks the NAT that replaces IPVS, which the lab's kernel lacks."""
+    """Drops packets to the virtual IP. That the lab's kernel also lacks IPVS must not get the blame."""
     virtual_ips = json.loads(lab.manager.docker("service", "inspect", "db", "--format={{json .Endpoint.VirtualIPs}}"))
     rule = ("OUTPUT", "-t", "raw", "-d", virtual_ips[0]["Addr"].partition("/")[0], "-j", "DROP")
     pid = lab.manager.docker("inspect", "--format={{.State.Pid}}", lab.manager.containers_of("web")[0]).strip()
@@ -129,7 +140,7 @@ def _cable_pulled(lab: Lab) -> Iterator[None]:
         (_no_common_network, "no-common-network"),
         (_vxlan_blocked, "vxlan-blocked"),
         (_small_link, "mtu"),
-        (_no_virtual_ip, "kernel-module"),
+        (_no_virtual_ip, "firewall"),
         (_cable_pulled, "node-down"),
     ],
 )

@@ -1,0 +1,69 @@
+"""The order of a followed packet's sightings, and the rule and route behind a routing decision."""
+
+from __future__ import annotations
+
+import pytest
+
+from backends.firewall.packet import FirewallPacket, Traversal
+from backends.follow.journey import FollowPlan, Journey, PathNamespace
+from backends.follow.routes import choose
+from backends.probe.packet_responses import (
+    NamespaceCapture,
+    PacketSighting,
+    PolicyRule,
+    RouteLookup,
+    RoutingState,
+    TableRoute,
+)
+
+TO = "10.8.0.5"
+PACKET = FirewallPacket(Traversal.FORWARD, "tcp", "172.18.0.3", TO, 61024, 80, in_interface="docker0")
+DEFAULT = TableRoute(to="0.0.0.0/0", gateway="10.0.0.1", interface="eth0")
+VPN = TableRoute(to="0.0.0.0/0", interface="wg0", table=51820)
+MAIN = PolicyRule(priority=32766, table=254)
+
+
+def test_sightings_are_ordered_without_comparing_clocks() -> None:
+    # GIVEN a packet that goes from node a through the mesh on b back to a, and a clock on b that is behind
+    def seen(name: str, ttl: int, at: int) -> PacketSighting:
+        return PacketSighting(role="request", interface=name, outgoing=True, source="", destination="", ttl=ttl, at=at)
+
+    a, b = PathNamespace("a"), PathNamespace("b")
+    captures = {
+        a: NamespaceCapture(sightings=(seen("5", 63, 905), seen("1", 64, 900))),
+        b: NamespaceCapture(sightings=(seen("4", 63, 3), seen("2", 64, 1), seen("3", 63, 2))),
+    }
+    journey = Journey(FollowPlan(a, "tcp", TO), captures, 61024, "timed out")
+    assert "".join(step.seen.interface for step in journey.request) == "12345"
+
+
+@pytest.mark.parametrize(
+    ("rules", "routes", "removal"),
+    [
+        ([], [TableRoute(to="10.8.0.0/16", kind="blackhole")], "ip route del blackhole 10.8.0.0/16"),
+        ([PolicyRule(priority=9, kind="prohibit", protocol="tcp", ports=(80, 80))], [], "ip rule del pref 9"),
+        ([PolicyRule(priority=9, kind="prohibit", protocol="udp")], [], None),
+        ([PolicyRule(priority=9, table=51820, interface="eth0")], [VPN], None),
+        ([PolicyRule(priority=9, table=51820, mark=1)], [VPN], None),
+        ([PolicyRule(priority=9, table=51820)], [VPN, TableRoute(to=f"{TO}/32", kind="throw", table=51820)], None),
+        # As wg-quick sets it up. The VPN's rule must stay.
+        (
+            [
+                PolicyRule(priority=8, table=254, suppressed=0),
+                PolicyRule(priority=9, table=51820, mark=51820, inverted=True),
+            ],
+            [VPN],
+            f"ip rule add to {TO} lookup main pref 8",
+        ),
+    ],
+)
+def test_only_the_deciding_rule_or_route_is_blamed(rules: list, routes: list, removal: str | None) -> None:
+    state = RoutingState(route=RouteLookup(to=TO), policy=(MAIN, *rules), routes=(DEFAULT, *routes))
+    choice = choose(state, PACKET, TO)
+    assert (choice.removal if choice.is_special else None) == removal
+
+
+@pytest.mark.parametrize("at", ["", "a" * 64, "b" * 12, "c" * 10, "ingress_sbox"])
+def test_every_command_of_a_fix_runs_in_its_namespace(at: str) -> None:
+    command = PathNamespace("node", at).command("ip link set eth0 up; ip neigh flush all")
+    assert command.endswith("sh -c 'ip link set eth0 up; ip neigh flush all'") is bool(at)
