@@ -8,8 +8,9 @@ from functools import cached_property
 from itertools import groupby
 from typing import NamedTuple
 
+from backends import quoting
 from backends.probe.packet_responses import LinkDetails, NamespaceCapture, PacketSighting
-from backends.quoting import command_line, quote
+from backends.quoting import command_line
 
 #: Lengths of the names that Docker gives to the namespaces of overlays and of containers.
 _OVERLAY_NAME, _SANDBOX_NAME = 10, 12
@@ -41,12 +42,14 @@ class PathNamespace:
         if not self.at or not command:
             return command
         if self.is_balancer or len(self.at) == _SANDBOX_NAME:
-            enter = f"nsenter --net=/run/docker/netns/{quote(self.at)}"
+            enter = command_line("nsenter", f"--net=/run/docker/netns/{self.at}")
         elif len(self.at) == _OVERLAY_NAME:
-            enter = f"nsenter --net=$(ls /run/docker/netns/*-{quote(self.at)})"
+            enter = f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(self.at)})"
         else:
             enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])}) -n"
-        return f"{enter} sh -c {quote(command)}" if "; " in command or " && " in command else f"{enter} {command}"
+        return (
+            f"{enter} sh -c {quoting.quote(command)}" if "; " in command or " && " in command else f"{enter} {command}"
+        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -148,7 +148,7 @@ def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
         return off
     if not state.route.problem:
         return None
-    lookup = f"ip route get {transit.destination}: {state.route.problem}"
+    lookup = f"{command_line('ip route get', transit.destination)}: {state.route.problem}"
     if choice.rejects and choice.is_special:
         return blame_choice(transit, choice, lookup)
     if choice.route is None:

@@ -84,6 +84,14 @@ def not_masqueraded(journey: Journey, transit: Transit) -> NetworkFault | None:
     )
 
 
+def clamp_command(address: str, mtu: int) -> str:
+    """Returns the commands that make new TCP connections with ``address`` use packets of at most ``mtu`` bytes."""
+    program, headers = ("ip6tables", 60) if ":" in address else ("iptables", 40)
+    clamp = ("-p", "tcp", "--tcp-flags", "SYN,RST", "SYN", "-j", "TCPMSS", "--set-mss", str(mtu - headers))
+    places = (("POSTROUTING", "-d"), ("PREROUTING", "-s"))
+    return "; ".join(join((program, "-t", "mangle", "-I", *place, address, *clamp)) for place in places)
+
+
 def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
     """Yields the reasons, other than routes and firewall rules, for which the kernel dropped the packet here."""
     space, packet, capture = transit.namespace, transit.packet, journey.captures[transit.namespace]
@@ -101,19 +109,7 @@ def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
             f"Packets of {packet.size} bytes do not fit {out.name} on {space} (MTU {out.mtu}), "
             "and the sender gets no ICMP error that says so."
         )
-        six = ":" in packet.destination
-        clamp = (
-            "-p",
-            "tcp",
-            "--tcp-flags",
-            "SYN,RST",
-            "SYN",
-            "-j",
-            "TCPMSS",
-            "--set-mss",
-            str(out.mtu - 40 - 20 * six),
-        )
-        fix = f"{'ip6tables' if six else 'iptables'} -t mangle -I FORWARD {join(clamp)}"
+        fix = clamp_command(packet.destination, out.mtu)
         yield fault_in(
             space, FaultCause.MTU, message, fix, "a firewall drops the ICMP error, so path MTU discovery fails"
         )

@@ -133,7 +133,7 @@ def _counters() -> "dict[str, int]":
     return counters
 
 
-class _Capture:
+class _NamespaceTap:
     """The capture in one namespace."""
 
     def __init__(self, name: str, mark: int, data_port: int) -> None:
@@ -177,7 +177,7 @@ def follow(request: "dict[str, Any]") -> "dict[str, Any]":
     try:
         for name in request["namespaces"]:
             with contextlib.suppress(OSError):  # it does not exist on this node
-                captures.append(_Capture(name, mark, data_port))
+                captures.append(_NamespaceTap(name, mark, data_port))
         write_part(request)
         last_round = False
         while time.monotonic() < end:

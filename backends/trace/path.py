@@ -12,6 +12,7 @@ from backends.faults import between, peers
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.node import missing_module
 from backends.follow.explain import PacketFate
+from backends.follow.stack import clamp_command
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
@@ -314,22 +315,7 @@ def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
     fix, node = between.mtu_fix(view, nodes, network.name if network is not None else "NETWORK", size, largest)
     if not node and (not pair.networks or network is None):
         # The MSS of new connections is all that can be changed here.
-        syn = (
-            "-p",
-            "tcp",
-            "--tcp-flags",
-            "SYN,RST",
-            "SYN",
-            "-j",
-            "TCPMSS",
-            "--set-mss",
-            largest - 40 - 20 * (":" in pair.address),
-        )
-        chains = (
-            command_line("-t mangle -I", chain, flag, pair.address, *syn)
-            for chain, flag in (("POSTROUTING", "-d"), ("PREROUTING", "-s"))
-        )
-        fix, node = "; ".join(f"ip{'6' * (':' in pair.address)}tables {one}" for one in chains), pair.a.node_id
+        fix, node = clamp_command(pair.address, largest), pair.a.node_id
     hint = "raise the MTU between the hosts, or use a network with a smaller one"
     details = (found.message if found is not None else "", *between.mtu_evidence(view, nodes), hint)
     fault = pair.fault(FaultCause.MTU, message, fix, view.name(node) if node else "", *details)
