@@ -15,7 +15,6 @@ from typing import Any, TypeVar
 from backends.errors import BackendError, TimedOut, Unsupported
 from backends.model import Node, Snapshot
 from backends.probe import responses
-from backends.quoting import command_line
 
 _Response = TypeVar("_Response")
 #: Default manager port, and the gossip port of all nodes.
@@ -54,13 +53,6 @@ def split_port(name: str) -> tuple[int, str]:
     """Splits the name of a port, such as ``7946 tcp``, into number and protocol; ``(0, "")`` for ESP."""
     number, _, protocol = name.partition(" ")
     return int(number) if protocol else 0, protocol
-
-
-def accept_command(port: str, source: str = "") -> str:
-    """Returns the iptables command that opens a port, such as ``7946 tcp``, for the address ``source`` or for all."""
-    number, protocol = split_port(port)
-    match = (protocol, *(("-s", source) if source else ()), "--dport", number) if protocol else ("esp",)
-    return command_line("iptables -I INPUT -p", *match, "-j", "ACCEPT")
 
 
 class PortTester:

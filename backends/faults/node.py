@@ -18,7 +18,7 @@ from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
-from backends.swarm_ports import accept_command, manager_port
+from backends.swarm_ports import manager_port
 
 #: Kernel modules that swarm networking requires, and what needs each.
 _REQUIRED_MODULES = {
@@ -31,7 +31,6 @@ _DOCKER_VETH = re.compile(r"veth[0-9a-f]{7}")
 _DOCKER_PROCESSES = frozenset({"dockerd", "docker-proxy", "rootlesskit", "com.docker.backend"})
 #: The table of Docker's nftables backend.
 _DOCKER_TABLE = "docker-bridges"
-_RULE = re.compile(r"(?P<table>\S+) \[(?P<packets>\d+):\d+\] -A (?P<chain>\S+) (?P<rest>.*)")
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
@@ -110,56 +109,6 @@ def missing_module(
     message = f"The kernel on {listing(lacking)} lacks {module}: {effect}."
     fault = node_fault(FaultCause.KERNEL_MODULE, lacking[0], message, command_line("modprobe", module), evidence)
     return fault if len(lacking) == 1 else replace(fault, where=FaultLocation(), fix_on="each of them")
-
-
-def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
-    """Parses ``iptables-save -c`` lines, each prefixed with its table, into (table, packet count, chain, rule)."""
-    for text in texts:
-        match = _RULE.fullmatch(text)
-        if match:
-            yield match["table"], int(match["packets"]), match["chain"], match["rest"]
-
-
-def delete_rule(table: str, chain: str, rule: str) -> str:
-    """Returns the ``iptables -D`` command that deletes a firewall rule.
-
-    ``rule`` comes from ``iptables-save`` and is quoted again for the shell. Its original double quotes would let a
-    shell execute a ``$(…)`` in the rule's comment.
-    """
-    args = (
-        re.sub(r"\\(.)", r"\1", quoted) or plain for quoted, plain in re.findall(r'"((?>(?:[^"\\]|\\.)*))"|(\S+)', rule)
-    )
-    return command_line("iptables", *(("-t", table) if table else ()), "-D", chain, *args)
-
-
-def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[str]:
-    """Returns commands that delete the iptables rules blocking ``port``, such as ``7946 tcp`` or ``ESP``.
-
-    ``texts`` are a node's rules. Pass an IP address as ``source`` to skip rules that do not apply to that sender.
-    """
-    number, _, protocol = port.partition(" ")
-    commands = []
-    for table, packets, chain, rest in rules(texts):
-        matches_port = f"-p {protocol}" in rest and f"--dport {number} " in rest if protocol else "-p esp" in rest
-        names_source = bool(source) and (f"-s {source}/" in rest or f"-s {source} " in rest)
-        blocks_source = "-p " not in rest and names_source
-        matches_source = "-s " not in rest or not source or names_source
-        drops = "-j DROP" in rest or "-j REJECT" in rest
-        if packets and drops and (blocks_source or (matches_port and matches_source)):
-            commands.append(delete_rule("" if table == "filter" else table, chain, rest))
-    return commands
-
-
-def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
-    """Returns a shell command that lets ``source`` through a node's firewall, or ``""`` if it seems open.
-
-    ``texts`` are the node's iptables rules. Set ``arrived`` if packets reached the node but were dropped there.
-    """
-    texts = tuple(texts)
-    deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))
-    if deletions or not (arrived or any(text.startswith("filter :INPUT DROP") for text in texts)):
-        return "; ".join(deletions)
-    return "; ".join(accept_command(port, source) for port in ports)
 
 
 def _lost_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> Iterator[NetworkFault]:

@@ -116,6 +116,3 @@ def _decision(
     note = "; ".join(dict.fromkeys(one.note for one in (remedies if fix else remedies[:1]) if one.note))
     action, rule = _ACTIONS.get(first.rule.effect, "rewrites"), first.chain.describe(first.rule)
     return Decision(outcome, action, owner, rule, fix, note, rises.get(first.rule, 0))
-
-
-Outcome = FirewallOutcome

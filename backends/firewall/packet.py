@@ -64,6 +64,3 @@ class FirewallPacket:
             out_port=self.in_port,
             is_reply=True,
         )
-
-
-Packet = FirewallPacket

@@ -107,12 +107,6 @@ class Rules(Value, frozen=True, kw_only=True):
     unread: tuple[str, ...] = ()
     """What could not be read, and why."""
 
-    @property
-    def rules(self) -> tuple[str, ...]:
-        """The IPv4 lines of ``iptables``, each behind the name of its table."""
-        parts = [part for name, text in self.iptables.items() if name[:3] == "ipt" for part in f"\n{text}".split("\n*")]
-        return tuple(f"{table} {line}" for table, *lines in (part.split("\n") for part in parts) for line in lines)
-
 
 class NodeNetState(Value, frozen=True, kw_only=True):
     """State of a node's host network namespace."""
@@ -132,10 +126,6 @@ class NodeNetState(Value, frozen=True, kw_only=True):
 
     A container's namespace is named after the start of its sandbox ID.
     """
-
-    @property
-    def rules(self) -> tuple[str, ...]:
-        return self.firewall.rules
 
 
 class Overlay(Value, frozen=True, kw_only=True):

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from backends import quoting
 from backends.change.cli.words import line_words
-from backends.faults.node import delete_rule
+from backends.firewall.fixes import delete_command
+from backends.firewall.ruleset import Chain, FirewallRule
 
 PIECES = [*" '\"\\$`;&|<>()*?[]{}~#!=\n\r\t\x03\x15\x1b\x7fä", "$(touch x)", "; touch x;", "\x1b[201~", "a", "41", "$'"]
 
@@ -45,7 +46,8 @@ def test_any_word_survives_ssh_and_plain_ones_stay_readable(tmp_path: Path) -> N
 
 
 def test_the_comment_of_a_firewall_rule_is_not_run(tmp_path: Path) -> None:
-    line = delete_rule("nat", "A;B", r'! -i br+ -m comment --comment "it\'s $(touch x) \"a\"" -j DROP')
+    rule = FirewallRule(r'! -i br+ -m comment --comment "it\'s $(touch x) \"a\"" -j DROP')
+    line = delete_command(Chain("iptables", "ip", "nat", "A;B", {}), rule)
     assert arguments(f"show {line}", tmp_path) == [
         *("iptables", "-t", "nat", "-D", "A;B", "!", "-i", "br+"),
         *("-m", "comment", "--comment", 'it\'s $(touch x) "a"', "-j", "DROP"),
