@@ -27,8 +27,10 @@ from backends.trace.network import NETWORK
 from backends.trace.owners import AddressOwner, DnsName
 from backends.trace.pair import HopOutcome, failed, passed, unknown
 
-#: Seconds for a DNS query, for a first connection attempt, and for listing the nodes' interfaces.
+#: Seconds for a DNS query, for a first connection attempt, and for inspecting a container.
 _LIMIT = 1.0
+#: Seconds for listing the interfaces of all nodes.
+_NODES_LIMIT = 2.0
 #: Maximum number of standalone containers that are inspected for their aliases.
 _MAX_INSPECTED = 100
 
@@ -198,7 +200,7 @@ class DestinationFinder:
         if not self._snapshot.nodes:
             return None
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_LIMIT):
+            async with asyncio.timeout(_NODES_LIMIT):
                 await self._cluster.routes.fetch(force=True)
         node_id = owners.node_with(self._cluster.routes.cached, address, client)
         return AddressOwner(Key(Kind.NODE, node_id)) if node_id in self._snapshot.nodes else None
