@@ -18,10 +18,10 @@ from backends.state.wording import listing, plural
 #: Words that stand for a value that only the user knows.
 _PLACEHOLDER = re.compile(
     r"(?<![\w./-])(?:ADDRESS|ANOTHER|CONTAINER|DOMAIN|HOST|IMAGE|INTERFACE|MANAGER|NAME|NETWORK|NODE|PORT|SERVICE"
-    r"|SUBNET|TOKEN)(?![\w=.-])"
+    r"|SUBNET|TOKEN)(?![\w=.]|-\D)"
 )
 _SHOWS = re.compile(
-    r"docker (?:(?:service|container|network|node) )?(?:logs|inspect|ps|ls)\b|journalctl |systemctl status |ss "
+    r"docker (?:(?:service|container|network|node) )?(?:logs|inspect|ps|ls)\b|journalctl |systemctl status |ss -l"
     r"|(?:ip|bridge|tc)(?: -\w+)* \w+(?:$| (?:show|get|list)\b)|ip6?tables[\w-]*(?: -t \w+)? -[SL]\b|nft list "
     r"|ufw status|firewall-cmd (?:--\w+=\S+ )?--list-|conntrack -[LS]\b"
 )
@@ -41,6 +41,7 @@ _EFFECTS = (
     (r"(?:ip(?: -6)? link|bridge link|ethtool) ", f"Changes an interface. {_UNTIL_REBOOT}"),
     (r"ip(?: -6)? (?:route|rule) ", f"Changes the routing, for other connections too. {_UNTIL_REBOOT}"),
     (r"ip(?: -6)? neigh |bridge fdb ", "Changes the kernel's record of where an address is."),
+    (r"conntrack -D ", "Deletes connection tracking entries. The next packet of each flow is routed anew."),
     (r"tc ", f"Changes an interface's traffic control. {_UNTIL_REBOOT}"),
     (r"docker exec ", "Runs in the container. The change is lost when the container is replaced."),
     (r"docker unpause |(?:docker |p)?kill .*CONT", "Lets stopped processes continue."),

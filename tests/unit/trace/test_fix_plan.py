@@ -33,6 +33,7 @@ def test_docker_commands_go_to_the_node_of_the_fix_and_service_commands_to_the_m
     [
         ("docker service update --network-add NETWORK web", "NETWORK"),
         ("docker service update --publish-add 80 SERVICE", "SERVICE"),
+        ("docker network create -d overlay NETWORK-1400", "NETWORK"),
         ("docker service update --dns-add ADDRESS", "ADDRESS"),
         ("docker network create -d overlay --subnet ANOTHER back-2", "ANOTHER"),
         ("docker service update --label-add 'caddy.reverse_proxy={{upstreams PORT}}' web", "PORT"),
