@@ -133,12 +133,17 @@ async def engine_is_back(cluster: Cluster, node_id: str) -> None:
 async def reloaded(cluster: Cluster) -> None:
     """Lists the tasks, networks and containers again, so that the next trace sees what a fix has changed."""
 
-    def times() -> dict[object, float]:
+    def listings() -> set[tuple[object, float]]:
         snapshot = cluster.snapshot
-        swarm_wide = {kind: at for kind, at in snapshot.listed.items() if kind in (Kind.TASK, Kind.NETWORK)}
-        return {**swarm_wide, **{key: at for key, at in snapshot.listed_on.items() if key[0] is Kind.CONTAINER}}
+        swarm_wide = ((kind, at) for kind, at in snapshot.listed.items() if kind in (Kind.TASK, Kind.NETWORK))
+        return {*swarm_wide, *((key, at) for key, at in snapshot.listed_on.items() if key[0] is Kind.CONTAINER)}
 
-    before, deadline = times(), time.monotonic() + _LISTING_TIME
-    cluster.refresh()
-    while before.items() & times().items() and time.monotonic() < deadline:
-        await asyncio.sleep(0.05)
+    before, done = listings(), asyncio.Event()
+    unsubscribe = cluster.subscribe(lambda _: None if before & listings() else done.set())
+    try:
+        cluster.refresh()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_LISTING_TIME):
+                await done.wait()
+    finally:
+        unsubscribe()

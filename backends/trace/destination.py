@@ -190,7 +190,7 @@ class DestinationFinder:
             if (is_on_lan and not is_local) or await self._responds(client, address):
                 # It is routed, or a machine outside has the same address.
                 return Destination(replace(outside_end, name=end.name)) if is_on_lan else outside
-            if fault := network and self._on_other_network(client, end, network):
+            if network is not None and (fault := self._on_other_network(client, end, network)):
                 return Destination(hops=(*resolved, failed(NETWORK, fault)))
         end = _only_on(end if owner.key.kind is Kind.SERVICE else _without_virtual_ips(end), owner.network_id)
         return Destination(replace(end, typed=self._name if answer is not None else ""))
