@@ -8,12 +8,14 @@ from typing import Any
 import pytest
 
 from backends.model import Network, Service, Snapshot
-from backends.model.service import MountSpec, ServiceNetwork
+from backends.model.service import MountSpec, PublishedPort, ServiceNetwork
 from backends.proxy.matching import chosen_route, ignored_route, no_route
 from backends.proxy.model import ProxyRoute
 from backends.proxy.routes import intended, route_faults, routes_of
 from backends.proxy.rules import RoutedRequest
 from backends.proxy.settings import StaticFiles, proxies
+from tui.locations import Location
+from tui.tables.network.routes import ROUTES
 
 ROUTER, PORT = "traefik.http.routers.web", "traefik.http.services.web.loadbalancer.server.port"
 LABELS = {"traefik.enable": "true", f"{ROUTER}.rule": "Host(`a.test`)", PORT: "80"}
@@ -163,4 +165,19 @@ def test_caddy_faults() -> None:
     assert causes(CADDY, service("web", "public back", labels=labels)) == []
     assert causes(CADDY, service("web", "public back", labels=labels | {"caddy_ingress_network": "back"})) == [
         "proxy-network"
+    ]
+
+
+def test_listed_url_uses_the_published_port_that_suits_the_router() -> None:
+    ports = (PublishedPort(target=80, published=8080), PublishedPort(target=443, published=443))
+    proxy = traefik("--providers.swarm", "--entrypoints.a.address=:80", "--entrypoints.b.address=:443", ports=ports)
+    secure = {
+        "traefik.http.routers.tls.rule": "Host(`a.test`) || HostRegexp(`^b`)",
+        "traefik.http.routers.tls.tls": "true",
+    }
+    snapshot = Snapshot(services={"proxy": proxy, "web": service("web", labels=LABELS | secure)})
+    assert [one.url for one in ROUTES.rows(snapshot, Location("routes"))] == [
+        "https://a.test/",
+        "",
+        "http://a.test:8080/",
     ]

@@ -69,8 +69,12 @@ def _state(route: ProxyRoute) -> tuple[str, str]:
 
 def _url(snapshot: Snapshot, route: ProxyRoute, host: str, path: str) -> str:
     published = {one.target: one.port for one in relations(snapshot).ports_of(route.proxy.workload.key)}
-    # A binding whose port is not known may not have TLS.
-    port, tls = max(route.bindings, key=lambda one: (one[0] in published, bool(one[0]) == one[1]), default=(0, False))
+
+    def preference(binding: tuple[int, bool]) -> tuple[bool, ...]:
+        # A binding whose port is not known may not have TLS.
+        return binding[0] in published, binding == (443, True), binding == (80, False), bool(binding[0]) == binding[1]
+
+    port, tls = max(route.bindings, key=preference, default=(0, False))
     port = published.get(port, port)
     suffix = "" if port in (0, 443 if tls else 80) else f":{port}"
     is_literal = re.fullmatch(r"[a-z0-9_.-]+", host) and not path.startswith("~")
