@@ -177,6 +177,17 @@ def test_expired_certificate(edge: Lab) -> None:
     assert _hops(report)["response"] == "pass: proxy responds with 200 OK"
 
 
+@slow
+def test_doctor_reports_only_the_broken_routes(edge: Lab) -> None:
+    command = edge.manager.enter([sys.executable, "-m", "tui.cli", "doctor"], cwd=ROOT)
+    lines = subprocess.run(command, capture_output=True, text=True, timeout=120).stdout.splitlines()
+
+    causes = {line.split()[0] for line in lines if line[:1].strip()} - {"kernel-module"}
+    # A task that has just started may not have opened its port yet, so the doctor may pass over a wrong one.
+    assert causes - {"port-label"} == {"misplaced-labels", "proxy-network"}, lines
+    assert not [line for line in lines if "shop" in line]
+
+
 @pytest.mark.parametrize("name", [*SITES, *(pytest.param(name, marks=slow) for name in MORE_SITES)])
 def test_fault_is_named_and_its_fix_works(edge: Lab, name: str) -> None:
     # GIVEN a service with a fault

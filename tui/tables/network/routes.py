@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
-from backends.model import Key, Kind, Snapshot
+from backends.model import Changes, Key, Kind, Snapshot
 from backends.proxy.model import ProxyRoute, RouteEffect
 from backends.proxy.routes import intended, routes_of
 from backends.proxy.settings import StaticFiles, proxies
@@ -17,9 +17,10 @@ from backends.redaction import redacted_text
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.sheet import Sheet, one_row
+from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.tables.cells import name_column, text_column
-from tui.tables.spec import Column, Record, TableSpec, affected_by
+from tui.tables.spec import Column, Record, TableSpec
 from tui.text.span import Line, line, muted
 from tui.text.symbols import state
 
@@ -53,6 +54,17 @@ def _rows(snapshot: Snapshot, files: StaticFiles) -> Iterator[RouteRow]:
     for route in intended(routes_of(snapshot, proxies(snapshot, files), {})):
         for host, path in route.places:
             yield RouteRow(route, host, path, _url(snapshot, route, host, path), *_state(route))
+
+
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> tuple[()] | None:
+    """Rebuilds all rows, except for the frequent changes of tasks that cannot be a proxy's."""
+
+    def matters(key: Key) -> bool:
+        task = snapshot.tasks.get(key.id) or snapshot.containers.get(key.id)
+        service = snapshot.services.get(task.service_id) if task is not None else None
+        return key.kind in _DEPENDS and (service is None or bool(service.ports))
+
+    return None if any(map(matters, changes.keys)) else ()
 
 
 def _state(route: ProxyRoute) -> tuple[str, str]:
@@ -146,7 +158,7 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
             Kind.ENGINE, f"route/{r.route.proxy.name}/{r.route.owner.key.id}/{r.route.name}/{r.url}/{r.place}"
         ),
         subject=lambda _: None,
-        affected=affected_by(_DEPENDS),
+        affected=_affected,
         depends=_DEPENDS,
         columns=(
             name_column("route", "HOST AND PATH", 28, _place_cell, lambda r, ctx: r.place),
