@@ -44,10 +44,10 @@ class Site(NamedTuple):
 
 SITES = {
     "wrongport": Site(HEALTHY.replace("port=80", "port=8080"), "port-label"),
-    "misplaced": Site(HEALTHY.replace("-l ", "--container-label "), "misplaced-labels"),
-    "apart": Site(HEALTHY.replace(PUBLIC, "--network=back"), "proxy-network"),
 }
 MORE_SITES = {
+    "misplaced": Site(HEALTHY.replace("-l ", "--container-label "), "misplaced-labels"),
+    "apart": Site(HEALTHY.replace(PUBLIC, "--network=back"), "proxy-network"),
     "noport": Site(f"{PUBLIC} {ENABLE} {RULE}", "port-label"),
     "textport": Site(HEALTHY.replace("port=80", "port=8080:80"), "port-label"),
     "scheme": Site(f"{HEALTHY} {PORT.replace('port=80', 'scheme=https')}", "port-label"),
@@ -179,8 +179,12 @@ def test_expired_certificate(edge: Lab) -> None:
 
 @slow
 def test_doctor_reports_only_the_broken_routes(edge: Lab) -> None:
+    for name in ("misplaced", "apart"):
+        _create(edge, f"x{name}", MORE_SITES[name].options)
+        _wait_running(edge, f"x{name}")
     command = edge.manager.enter([sys.executable, "-m", "tui.cli", "doctor"], cwd=ROOT)
     lines = subprocess.run(command, capture_output=True, text=True, timeout=120).stdout.splitlines()
+    edge.manager.docker("service", "rm", "xmisplaced", "xapart")
 
     causes = {line.split()[0] for line in lines if line[:1].strip()} - {"kernel-module"}
     # A task that has just started may not have opened its port yet, so the doctor may pass over a wrong one.
