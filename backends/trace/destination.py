@@ -30,7 +30,7 @@ from backends.trace.pair import HopOutcome, failed, passed, unknown
 #: Seconds for a DNS query, for a first connection attempt, and for inspecting a container.
 _LIMIT = 1.0
 #: Seconds for listing the interfaces of all nodes.
-_NODES_LIMIT = 2.0
+_NODES_LIMIT = 3.0
 #: Maximum number of standalone containers that are inspected for their aliases.
 _MAX_INSPECTED = 100
 

@@ -50,6 +50,8 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
         return unknown(NAME, answer.warning)
     if answer.result != "ok":
         return failed(NAME, lookup_fault(pair, name, answer))
+    if answer.by == "hosts" and not any(_leads_to_target(pair, one) for one in answer.addresses):
+        return failed(NAME, _hosts_fault(pair, name, answer.addresses[0]), answer_text(answer))
     expected = pair.addresses
     unexpected = [one for one in answer.addresses if one not in expected]
     warning = f"; {answer.warning}" if answer.warning else ""
@@ -61,23 +63,50 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
         return passed(NAME, f"{name} → {listing(answer.addresses)}{warning or ', as expected'}", ms=answer.ms)
     if fault := _unexpected_fault(pair, name, answer, unexpected):
         return failed(NAME, fault, f"{name} → {listing(answer.addresses)}")
+    if not any(_leads_to_target(pair, one) for one in answer.addresses):
+        return unknown(
+            NAME, f"{name} → {listing(answer.addresses)}, which is not a known address of {pair.target.name}"
+        )
     return passed(NAME, f"{name} → {listing(answer.addresses)}{warning}", ms=answer.ms)
+
+
+def _leads_to_target(pair: Pair, address: str) -> bool:
+    """Returns whether ``address`` is one of the target's on a network that the source is on."""
+    target = pair.target
+    usable = {own for one in target.endpoints for id, own in one.addresses.items() if id in pair.a.addresses}
+    if address in (*usable, *pair.virtual, target.address):
+        return True
+    owner = owner_of(pair.snapshot, address, pair.a)
+    if owner is None or target.key is None or owner.network_id not in pair.a.addresses:
+        return False
+    key = target.service.key if target.service is not None else target.key
+    return group_of(pair.snapshot, owner.key) == group_of(pair.snapshot, key)
+
+
+def _hosts_fault(pair: Pair, name: str, address: str) -> NetworkFault:
+    """Describes an entry in the source's ``/etc/hosts`` that does not lead to the target."""
+    owner, source = owner_of(pair.snapshot, address, pair.a), pair.evidence.source.service
+    what = f"which is not an address of {pair.target.name}"
+    if owner is not None and owner.key.kind is not Kind.NODE:
+        is_shared = owner.network_id in pair.a.addresses
+        what = f"which is {group_of(pair.snapshot, owner.key)[1]}{'' if is_shared else ' on another network'}"
+    fix = command_line("docker service update --host-rm", f"{name}:{address}", source.name) if source else ""
+    message = f"In {pair.a.name}, {name} resolves to {address}, {what}."
+    return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
 
 
 def _unexpected_fault(
     pair: Pair, name: str, answer: responses.LookupResult, unexpected: list[str]
 ) -> NetworkFault | None:
+    if answer.by == "hosts":
+        strays = [one for one in unexpected if not _leads_to_target(pair, one)]
+        return _hosts_fault(pair, name, strays[0]) if strays else None
     view, service = pair.view, pair.target.service
     causes = {one: unexpected_address(view, one, pair.snapshot.networks.values()) for one in unexpected}
     others = {owner.name for _, owner in causes.values() if owner and (service is None or owner.id != service.id)}
     found = filter(None, (owner_of(pair.snapshot, one, pair.a) for one in unexpected))
     others |= {group_of(pair.snapshot, one.key)[1] for one in found if one.key.kind is Kind.CONTAINER}
     others.discard(pair.target.name)
-    source = pair.evidence.source.service
-    if others and answer.by == "hosts":
-        message = f"In {pair.a.name}, {name} resolves to {listing(sorted(others))} instead of {pair.target.name}."
-        fix = command_line("docker service update --host-rm", f"{name}:{unexpected[0]}", source.name) if source else ""
-        return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
     if others:
         owners = listing(sorted(others))
         message = f"In {pair.a.name}, {name} also resolves to {owners}: some requests go to the wrong service."
@@ -89,9 +118,6 @@ def _unexpected_fault(
     outside = [one for one, (cause, _) in causes.items() if cause is FaultCause.FOREIGN_NAME]
     if outside:
         message = f"In {pair.a.name}, {name} resolves to {listing(outside)}, which is not in the swarm."
-        if answer.by == "hosts":
-            fix = command_line("docker service update --host-rm", f"{name}:{outside[0]}", source.name) if source else ""
-            return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
         by = f"DNS server {answer.by} answered for the full name {answer.full}"
         hint = "use tasks.NAME instead: Docker never forwards that name to external DNS"
         return pair.fault(FaultCause.FOREIGN_NAME, message, "", "", by, hint)

@@ -35,14 +35,15 @@ def shop() -> Iterator[Lab]:
     try:
         docker = lab.manager.docker
         lab.manager.run("rm", "-r", "/home/ops/.ssh")
-        docker("network", "create", "-d", "overlay", "--attachable", "back")
+        docker("network", "create", "-d", "overlay", "--attachable", "--subnet=10.77.0.0/24", "back")
         docker("network", "create", "hidden")
         options = ("--network=name=back,alias=db,alias=store", "--constraint=node.hostname==worker1")
         docker(
             "service", "create", "-d", "--no-resolve-image", "--endpoint-mode=dnsrr", "--name=shop_db", *options, BOX
         )
-        docker("run", "-d", "--name=web", "--network=back", "--add-host=host.docker.internal:host-gateway", BOX)
-        docker("run", "-d", "--name=cache", "--network=back", "--network-alias=store", BOX)
+        hosts = ("--add-host=host.docker.internal:host-gateway", "--add-host=shop_db:10.77.0.200")
+        docker("run", "-d", "--name=web", "--network=back", *hosts, BOX)
+        docker("run", "-d", "--name=cache", "--network=back", "--network-alias=store", "--publish=8081:80", BOX)
         docker("run", "-d", "--name=vault", "--network=hidden", "--network-alias=secrets", BOX)
         wait_for(lambda: "Running" in docker("service", "ps", "--format={{.CurrentState}}", "shop_db"), "db", TIMEOUT)
         yield lab
@@ -90,6 +91,8 @@ def _vxlan_blocked(lab: Lab, *nodes: str) -> Iterator[None]:
         pytest.param("DB.back.:80", "", "reaches shop_db:80", marks=slow),
         pytest.param("host.docker.internal:22", "", "reaches manager1:22", marks=slow),
         pytest.param("localhost:80", "", "the container itself", marks=slow),
+        pytest.param("shop_db:80", "foreign-name", "10.77.0.200, which is not an address", marks=slow),
+        pytest.param("manager1:8081/udp", "port-not-published", "cache", marks=slow),
         pytest.param("bd:80", "name-not-found", "Did you mean db?", marks=slow),
         pytest.param("store:80", "ambiguous-name", "cache and shop_db", marks=slow),
         pytest.param("localhost:5432", "not-listening", "web itself", marks=slow),

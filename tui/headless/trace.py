@@ -30,7 +30,7 @@ CODES = {TraceVerdict.REACHED: 0, TraceVerdict.BLOCKED: 1, TraceVerdict.UNKNOWN:
 _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}))
 _SWARM_WIDE = (Kind.SERVICE, Kind.TASK, Kind.NODE)
 #: Seconds to wait for the containers of other nodes, if the trace can do without them.
-_OPTIONAL_WAIT = 2.0
+_OPTIONAL_WAIT = 4.0
 _USAGE = "trace takes a source and a destination, or a URL: dnet-tui trace web db:5432"
 _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
@@ -75,14 +75,15 @@ async def _load(cluster: Cluster, sources: Sequence[str], to: str, limit: float)
     snapshot, (name, port, protocol) = result.snapshot, ("", 0, "") if isinstance(parsed, str) else parsed
     has_source = all(matches(snapshot, one, _SWARM_WIDE) for one in sources)
     has_target = any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports)
-    if name:
-        is_named = any(name_of(snapshot, key) == name for key in matches(snapshot, name, _SWARM_WIDE))
-        has_target = is_named or owner_of(snapshot, name, TraceEndpoint("", "")) is not None
+    keys = [key for key in matches(snapshot, name, _SWARM_WIDE) if name_of(snapshot, key) == name]
+    keys += [owner.key] if name and (owner := owner_of(snapshot, name, TraceEndpoint("", ""))) else []
+    if name and not (keys and port and keys[0].kind is Kind.NODE):  # a container may publish a node's port
+        has_target = bool(keys)
     if has_source and has_target:
         return result
     everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
     cluster.watch(Interest(kinds=everywhere.kinds))
-    if has_source and not starts_links(cluster) and (is_url(to) or is_address(name) or named(snapshot, name)):
+    if has_source and not starts_links(cluster) and (keys or is_url(to) or is_address(name) or named(snapshot, name)):
         # These can be traced without the containers, so an engine that hangs must not delay them for long.
         with contextlib.suppress(TimedOut):
             return await settle(cluster, everywhere, min(limit, _OPTIONAL_WAIT))
