@@ -292,3 +292,14 @@ def test_dropped_overlay_traffic_is_found_behind_the_proxy(edge: Lab) -> None:
 
     assert (report["cause"], report["fix_on"]) == ("vxlan-blocked", "worker1"), report
     assert report["seconds"] < 10
+
+
+@slow
+def test_error_that_traefik_logs_about_the_router_is_the_cause(edge: Lab) -> None:
+    _create(edge, "guarded", f"{HEALTHY} {ROUTER}.middlewares=auth@file")
+    wait_for(lambda: "auth@file" in edge.manager.docker("service", "logs", "proxy"), "Traefik to see it", TIMEOUT)
+
+    report = _run(edge, "trace", "http://guarded.lab.test/")
+
+    assert report["message"] == "proxy rejects the router guarded on guarded: middleware auth@file does not exist."
+    assert (report["cause"], report["fix"]) == ("invalid-labels", "")

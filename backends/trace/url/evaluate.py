@@ -126,6 +126,8 @@ def _summary(found: UrlEvidence, hops: tuple[TraceHop, ...], *, served: bool) ->
     hop = next(
         (open_questions[name] for name in (*order, proxy.RESPONSE, edge.TLS) if name in open_questions), hops[-1]
     )
+    if response is not None and response.status >= 400 and hop.name in (proxy.ROUTE, proxy.RESPONSE):
+        return f"{found.url} fails with status {response.status}, but the cause is unknown: {hop.evidence}."
     return f"Cannot determine whether or why {found.url} fails: {hop.evidence}."
 
 

@@ -298,13 +298,19 @@ class UrlTester:
         if found.front is None or found.front.key is None:
             return
         running = {id for one in found.front.endpoints for id in (one.id, getattr(self._key_of(one), "id", ""))}
-        options = LogOptions(follow=False, tail=30, since=time.time() - 120)
+        route, recent = found.route, time.time() - 120
+        # Traefik logs an error about a router when it loads it.
+        service = found.snapshot.services.get(route.owner.key.id) if route is not None else None
+        loaded = service.updated if service is not None and service.updated else recent
+        options = LogOptions(follow=False, tail=200, since=min(recent, loaded))
         with contextlib.suppress(BackendError, TimeoutError):
             async with asyncio.timeout(1.5), self._cluster.logs(found.front.key, options) as batches:
                 async for batch in batches:
                     # Without colours, and without the queries of URLs, which may hold tokens.
                     lines = (
-                        re.sub(r"\x1b\[[\d;]*m|\?\S+", "", one.text) for one in batch.lines if one.source in running
+                        re.sub(r"\x1b\[[\d;]*m|\?\S+", "", one.text)
+                        for one in batch.lines
+                        if one.source in running and ((one.time or recent) >= recent or "routerName=" in one.text)
                     )
                     found.log += tuple(one[:400] for one in lines if _LOG_ERROR.search(one))
 

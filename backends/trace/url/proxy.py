@@ -5,6 +5,7 @@ A problem in the labels is a cause only if the response and the proxy's connecti
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Iterator
 from dataclasses import replace
@@ -14,7 +15,7 @@ from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.probe.web import WebResponse
 from backends.proxy.matching import chosen_route, ignored_route, no_route
-from backends.proxy.model import TRAEFIK, ReverseProxy, RouteEffect
+from backends.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy, RouteEffect
 from backends.proxy.traefik import refresh_seconds
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
@@ -93,7 +94,7 @@ def _check_route(found: UrlEvidence, response: WebResponse) -> Step:
         if route is None:
             return failed(ROUTE, no_route(proxy, found.routes, found.request))
         invalid = (one.fault for one in route.problems if one.fault.cause is FaultCause.PORT_LABEL and not route.port)
-        if fault := _provider_fault(found, proxy) or next(invalid, None):
+        if fault := _provider_fault(found, proxy) or next(invalid, None) or _router_fault(found, route):
             return failed(ROUTE, fault)
         why = _stale(found) or ("its static configuration could not be read" if proxy.settings is None else "")
         text = f"the labels of {route.owner.name} match, but {proxy.name} does not have the router {route.name}"
@@ -161,6 +162,19 @@ def _provider_fault(found: UrlEvidence, proxy: ReverseProxy) -> NetworkFault | N
     if not why and _stale(found):
         return None  # the error may be over
     return fault_of(found, FaultCause.NO_ROUTER, f"{proxy.name} cannot read the swarm's services{why}.", line, fix=fix)
+
+
+def _router_fault(found: UrlEvidence, route: ProxyRoute) -> NetworkFault | None:
+    """Returns the error that Traefik logged about a router, unless its labels may have been corrected since."""
+    about = re.compile(rf'routerName="?([\w-]+-)?{re.escape(route.name)}@')
+    for line in reversed([one for one in found.log if about.search(one)]):
+        match = re.search(r'(?:error|msg)="((?:[^"\\]|\\.)*)"', line)
+        error = match[1].replace('\\"', "") if match else ""
+        is_current = any(name in error.split() for name in (*route.middlewares, route.upstream))
+        if error and "certificate" not in error.lower() and (is_current or not _stale(found)):
+            message = f"{route.proxy.name} rejects the router {route.name} on {route.owner.name}: {error}."
+            return fault_of(found, FaultCause.INVALID_LABELS, message, line)
+    return None
 
 
 def _stale(found: UrlEvidence) -> str:
