@@ -71,11 +71,12 @@ def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
         reason = f"the swarm's address pools are exhausted, so tasks on this network are {stuck}"
         message = f"{network.name} has no subnet: {reason}."
         return _fault(FaultCause.NO_ADDRESSES, network, message, "docker network prune", empty)
-    reason = f"the requested one overlaps another network: its tasks are {stuck}"
+    reason = f"Swarm could not allocate one: its tasks are {stuck}"
     create = command_line("docker network create -d overlay --subnet", str(available[0]), network.name)
     message, fix = f"{network.name} has no subnet because {reason}.", command_line("docker network rm", network.name)
     evidence = f"{empty}, although the swarm has free subnets"
-    return _fault(FaultCause.SUBNET_OVERLAP, network, message, f"{fix}; {create}", evidence)
+    guess = "usually the requested subnet overlaps another network; the leader's engine log has the reason"
+    return _fault(FaultCause.SUBNET_OVERLAP, network, message, f"{fix}; {create}", evidence, guess)
 
 
 def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:

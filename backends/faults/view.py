@@ -138,6 +138,7 @@ async def read(
     env_terms: Collection[str] = (),
     *,
     inside: Probes | None = None,
+    engine_timeout: float = _ENGINE_TIMEOUT,
 ) -> NetworkState:
     """Inspects the network setup of the given nodes, overlays and containers, without sending test packets.
 
@@ -156,11 +157,11 @@ async def read(
         if access[node].method is PrivilegeMethod.ONE_SHOT:
             return None
         try:
-            async with asyncio.timeout(_ENGINE_TIMEOUT if node in probed else _ENGINE_TIMEOUT_WITHOUT_PROBE):
+            async with asyncio.timeout(engine_timeout if node in probed else _ENGINE_TIMEOUT_WITHOUT_PROBE):
                 return await (await cluster.engine_at(node)).network(network.id)
         except (TimeoutError, TimedOut):
             if node in probed:
-                hung[node] = f"no response within {_ENGINE_TIMEOUT:g} s"
+                hung[node] = f"no response within {engine_timeout:g} s"
         except ApiError:
             pass  # the node is not on that network
         except BackendError as error:

@@ -55,7 +55,7 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
     await _send(probes, plan, secrets.choice(_PORTS), _COUNTER_TIMEOUT)
     rules = await _read_rules(probes, before)
 
-    async def inspect(transit: Transit) -> Transit:
+    async def inspect(transit: Transit, is_last: bool) -> Transit:
         transit = replace(transit, rules=rules.get(transit.namespace), before=before.get(transit.namespace))
         if transit.departure is None and not transit.packet.is_reply and (decision := transit.decision()):
             transit = replace(transit, translated=decision.rewritten)
@@ -69,6 +69,7 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
             source=packet.source,
             destination=transit.destination,
             interface="" if packet.in_interface == "lo" else packet.in_interface,  # it was routed when it was sent
+            arp=is_last and transit.departure is not None and bool(plan.attempts),
             protocol=packet.protocol,
             source_port=packet.source_port,
             port=transit.translated[1] if transit.translated else packet.port,
@@ -76,7 +77,8 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
         return replace(transit, routing=routing)
 
     async def inspect_all(leg: Leg) -> Leg:
-        transits = await asyncio.gather(*map(inspect, (*leg.transits, *leg.tunnel)))
+        both = (*leg.transits, *leg.tunnel)
+        transits = await asyncio.gather(*(inspect(one, one is both[-1]) for one in both))
         return Leg(leg.steps, tuple(transits[: len(leg.transits)]), tuple(transits[len(leg.transits) :]))
 
     request = await inspect_all(request)

@@ -36,6 +36,8 @@ class PacketFate:
     """True if ``fault`` names the rule, route, link or setting responsible, and not only the place."""
     delivered: bool = False
     """True if the packet passed the server's routes and firewall."""
+    forwarded: bool = False
+    """True if the packet was last in a node that should have forwarded it."""
     left: bool = False
     """True if the packet left for a host on which nothing was captured, and no error came back."""
     further: tuple[NetworkFault, ...] = ()
@@ -57,6 +59,8 @@ def explain(followed: FollowedPacket) -> PacketFate:
     end, nodes = request.transits[-1], frozenset(one.namespace.node for one in journey.request)
     nodes |= {journey.plan.client.node}
     fate = PacketFate(where, end.namespace, end.destination, nodes, journey.summary(), unread=_unread(followed))
+    final = leg.transits[-1]
+    fate = replace(fate, forwarded=final.arrival is not None and not final.is_local and not final.namespace.at)
     if (fault := next(filter(None, _culprits(followed, leg, delivered)), None)) is not None:
         further = tuple(one for one in _tunnel_rules(followed, leg) if one.fix_on != fault.fix_on)[:1]
         return replace(fate, fault=replace(fault, evidence=(*fault.evidence, where)), certain=True, further=further)
@@ -195,6 +199,8 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
     segment = journey.segment(sender, owner)
     # The sender's own MTU is no fault: it reports the packet as too big.
     yield from links.broken(journey, segment, transit.packet.size if transit.departure is not None else 0)
+    if owner is None or (transit.routing is not None and len(transit.routing.claims) > 1):
+        yield links.contested(transit, sender)
     if owner is not None:
         yield links.wrong_mac(transit, sender, owner)
         yield links.wrong_port(journey, tail, owner)

@@ -43,6 +43,19 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
         message = f"The bridge ports {first} and {isolated[1]} are isolated from each other."
         fix = command_line("bridge link set dev", second, "isolated", "off")
         yield fault_in(isolated[0].namespace, FaultCause.BRIDGE_PORT, message, fix)
+    siblings = [one for one in (*segment[:1], *segment[1:][-1:]) if one.details.mode]
+    apart = [one for one in siblings if one.details.mode != "bridge"]
+    if len(siblings) > 1 and apart and journey.peer(siblings[0]) == journey.peer(siblings[1]):
+        mode, space = apart[0].details.mode, apart[0].namespace
+        message = (
+            f"{apart[0]} is a macvlan interface in {mode} mode: it gets no frames from containers on the same parent."
+        )
+        commands = (
+            one.namespace.command(command_line("ip link set", one.details.name, "type", "macvlan", "mode", "bridge"))
+            for one in apart
+        )
+        hint = "to keep this, create the network with -o macvlan_mode=bridge"
+        yield fault_in(space.host, FaultCause.BRIDGE_PORT, message, "; ".join(commands), hint)
     tunnels = [one for one in segment if one.details.kind == "vxlan"]
     if len({(one.details.port, one.details.vni) for one in tunnels}) > 1:
         ends = " and ".join(f"{one} (port {one.details.port}, VNI {one.details.vni})" for one in tunnels)
@@ -130,6 +143,24 @@ def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFau
     entry = f"its neighbour entry is {cached}, but {owner} has {owner.details.mac}"
     hint = "the entry is static or out of date, or another host uses the same IP address"
     return fault_in(transit.namespace, FaultCause.STALE_NEIGHBOUR, message, fix, entry, hint)
+
+
+def contested(transit: Transit, sender: PathLink) -> NetworkFault | None:
+    """Compares the sender's neighbour entry for the next hop with the replies to a new ARP request."""
+    state, address = transit.routing, transit.next_hop
+    if state is None or not state.claims or not state.next_mac:
+        return None
+    if len(state.claims) > 1:
+        message = f"Several hosts respond to {transit.namespace} for {address}: {' and '.join(state.claims)}."
+        return fault_in(
+            transit.namespace, FaultCause.DUPLICATE_ADDRESS, message, "", f"its packets go to {state.next_mac}"
+        )
+    if state.next_mac in state.claims:
+        return None
+    message = f"{transit.namespace} sends {transit.what} for {address} to the wrong MAC address."
+    fix = command_line("ip neigh del", address, "dev", sender.details.name)
+    entry = f"its neighbour entry is {state.next_mac}, but {state.claims[0]} responds to ARP"
+    return fault_in(transit.namespace, FaultCause.STALE_NEIGHBOUR, message, fix, entry)
 
 
 def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> NetworkFault | None:

@@ -21,6 +21,7 @@ _FORMATS = {
 _BRIDGE = 7
 #: Hundredths of a second for which an unresolved neighbour counts as recently used.
 _RECENT = 1500
+_MACVLAN_MODES = {1: "private", 2: "vepa", 4: "bridge"}
 #: Flags of an interface (linux/if.h).
 _UP, _RUNNING, _NO_ARP = 0x1, 0x40, 0x80
 
@@ -113,6 +114,7 @@ def links(*, details: bool = False) -> "list[dict[str, Any]]":
                 xdp=bool(to_number(parse_attributes(attributes.get(43, b"")).get(2))),
                 forwarding=to_number(port.get(1, b"\3")) == 3,
                 isolated=bool(to_number(port.get(33))),
+                mode=_MACVLAN_MODES.get(to_number(data.get(1)), "") if kind == "macvlan" else "",
                 vni=to_number(data.get(1)) if kind == "vxlan" else 0,
             )
     for fixed, attributes in dump_all(_ADDRESS):

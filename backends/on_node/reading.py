@@ -55,6 +55,7 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
     return {
         "interfaces": netlink.links(),
         "servers": resolver.servers,
+        "upstream": resolver.upstream or ResolverConfig("/proc/1/root", []).servers,
         "domains": resolver.domains,
         "warning": "; ".join(sorted(filter(None, warnings))),
         "environment": environment,

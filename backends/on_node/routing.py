@@ -3,8 +3,10 @@
 import contextlib
 import ipaddress
 import itertools
+import select
 import socket
 import struct
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -16,6 +18,8 @@ _KINDS = {2: "local", 6: "blackhole", 7: "unreachable", 8: "prohibit", 9: "throw
 _PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP}
 #: Maximum number of routes and conntrack entries read: a router may have a million.
 _MAX_ENTRIES = 50000
+#: The EtherType of ARP, and the seconds to wait for replies.
+_ARP, _ARP_TIMEOUT = 0x0806, 0.15
 
 
 def describe(request: "dict[str, Any]") -> "dict[str, Any]":
@@ -30,14 +34,35 @@ def describe(request: "dict[str, Any]") -> "dict[str, Any]":
         selectors.update({28: struct.pack("!H", request["source_port"]), 29: struct.pack("!H", request["port"])})
     route = netlink.route_to(destination, selectors)
     index = socket.if_nametoindex(route["interface"]) if route.get("interface") else 0
+    next_hop = route.get("gateway") or destination
+    next_mac = netlink.neighbours(family, index).get(next_hop)
+    asks = request["arp"] and family == socket.AF_INET and index and next_mac
     return {
         "route": route,
         "back": netlink.route_to(source) if source and interface else None,
         "policy": list(_policy_rules(family)),
         "routes": list(_covering(family, [ipaddress.ip_address(one) for one in (source, destination) if one])),
-        "next_mac": netlink.neighbours(family, index).get(route.get("gateway") or destination),
+        "next_mac": next_mac,
+        "claims": _arp_replies(route["interface"], netlink.route_to(next_hop).get("source", ""), next_hop)
+        if asks
+        else [],
         "ipsec": list(_ipsec_policies(family)),
     }
+
+
+def _arp_replies(interface: str, source: str, target: str) -> "list[str]":
+    """Broadcasts an ARP request, like ``arping``, and returns the MAC addresses that respond."""
+    macs, end = set(), time.monotonic() + _ARP_TIMEOUT
+    with contextlib.suppress(OSError), socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ARP)) as sock:
+        sock.bind((interface, _ARP))
+        own, wanted = sock.getsockname()[4], socket.inet_aton(target)
+        request = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1) + own + socket.inet_aton(source) + bytes(6) + wanted
+        sock.sendto(request, (interface, _ARP, 0, 0, b"\xff" * 6))
+        while time.monotonic() < end and select.select([sock], [], [], max(0.0, end - time.monotonic()))[0]:
+            data = sock.recv(64)
+            if data[6:8] == b"\0\2" and data[14:18] == wanted:
+                macs.add(":".join("%02x" % byte for byte in data[8:14]))
+    return sorted(macs)[:8]
 
 
 def _subnet(data: "bytes | None", length: int) -> str:

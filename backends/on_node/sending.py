@@ -106,6 +106,9 @@ class ResolverConfig:
         hosts, hosts_warning = read_in_container(root, "/etc/hosts", MAX_HOSTS)
         self._warnings = {settings_warning, hosts_warning}
         self._parse_settings(settings)
+        # Docker 26 and newer note where they forward to, such as "# ExtServers: [host(127.0.0.53) 192.0.2.1]".
+        noted = "".join(re.findall(r"^# ExtServers: \[(.{0,500})\]$", settings, re.MULTILINE)[:1])
+        self.upstream = [one for one in re.split(r"host\(|[) ]", noted) if _is_address(one)]
         for line in hosts.splitlines() if names else ():
             fields = line.partition("#")[0].lower().split()
             for name in self.hosts.keys() & fields[1:] if fields and _is_address(fields[0]) else ():

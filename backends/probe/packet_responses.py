@@ -18,6 +18,8 @@ class LinkDetails(NetInterface, frozen=True, kw_only=True):
     forwarding: bool = True
     """False for a bridge port whose state is not ``forwarding``."""
     isolated: bool = False
+    mode: str = ""
+    """The mode of a macvlan interface: ``bridge``, ``private`` or ``vepa``."""
     vni: int = 0
 
 
@@ -141,6 +143,8 @@ class RoutingState(Value, frozen=True, kw_only=True):
     """The routes of all tables that cover the packet's source or destination."""
     next_mac: str | None = None
     """MAC address of the next hop; empty if ARP failed, ``None`` without a neighbour entry."""
+    claims: tuple[str, ...] = ()
+    """The MAC addresses that responded to an ARP request for the next hop, if one was asked for."""
     ipsec: tuple[IpsecPolicy, ...] = ()
 
 

@@ -70,6 +70,8 @@ class ContainerNetState(Value, frozen=True, kw_only=True):
     interfaces: tuple[NetInterface, ...] = ()
     servers: tuple[str, ...] = ()
     """DNS servers; Docker's embedded one is 127.0.0.11."""
+    upstream: tuple[str, ...] = ()
+    """The servers to which Docker's one forwards queries. If the engine does not say, those of the node."""
     domains: tuple[str, ...] = ()
     warning: str = ""
     """Warning about files that were truncated or could not be read."""

@@ -19,6 +19,8 @@ SMALL = 84
 #: Maximum number of replicas tested at each end: a service may have thousands.
 MAX_REPLICAS = 40
 LOOPBACK = "127.0.0.1"
+#: Docker's embedded DNS server.
+DOCKER_DNS = "127.0.0.11"
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +59,8 @@ class Evidence:
     """State of the target's containers after the tests, by ID."""
     fates: dict[tuple[str, str, int], PacketFate] = field(default_factory=dict)
     """What became of followed packets, by (name of the sender, address, port). A ping's port is minus its size."""
+    queries: dict[tuple[str, str], PacketFate] = field(default_factory=dict)
+    """The same for DNS queries, by (name of the client, address of the server)."""
     sizes: dict[tuple[str, str], list[SizeTest]] = field(default_factory=dict)
     """The tests of full-size packets for each connection, by (name of the source, address)."""
     length_rules: dict[tuple[str, str], NetworkFault] = field(default_factory=dict)

@@ -9,13 +9,13 @@ from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.swarm_ports import GOSSIP_TCP, GOSSIP_UDP
+from backends.trace.evidence import DOCKER_DNS
 from backends.trace.network import DEFAULT_BRIDGE
 from backends.trace.owners import group_of, owner_of
 from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
+from backends.trace.queries import blocked_query
 
 NAME = "name"
-#: Docker's embedded DNS server.
-DOCKER_DNS = "127.0.0.11"
 _RESET_DNS = f"echo nameserver {DOCKER_DNS} >/etc/resolv.conf"
 
 
@@ -149,7 +149,7 @@ def lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netwo
         fix = command_line("docker exec", pair.a.id[:12], "sh", "-c", _RESET_DNS)
         return pair.fault(FaultCause.RESOLV_CONF, message, fix, node, "its /etc/resolv.conf was overwritten")
     if answer.result != "no such name":
-        return pair.fault(
+        return blocked_query(pair, name) or pair.fault(
             FaultCause.DNS_BROKEN,
             f"Docker's DNS server does not respond in {pair.a.name}: {answer.result}.",
             command_line("docker restart", pair.a.id[:12]),

@@ -31,11 +31,9 @@ def check(pair: Pair) -> HopOutcome:
             return failed(NETWORK, cut)
         return passed(NETWORK, f"both are on {shared.name}{f', {shared.subnets[0]}' if shared.subnets else ''}")
     fate = pair.fate
-    # Docker's own isolation has no fix. Any other obstacle on the target's node means that somebody routes the address.
-    arrives = fate is not None and fate.certain and pair.b is not None and pair.node(pair.b) in fate.nodes
-    if pair.works or (
-        fate is not None and (fate.delivered or (arrives and pair.cross_node and fate.fault and fate.fault.fix))
-    ):
+    # A packet that gets to the target's node from another one shows that somebody routes the address.
+    arrives = fate is not None and pair.cross_node and pair.b is not None and pair.node(pair.b) in fate.nodes
+    if pair.works or (fate is not None and fate.delivered) or arrives:
         return passed(NETWORK, f"they share no network, but {pair.address} is routed")
     if not pair.a.id:
         return _from_node(pair)

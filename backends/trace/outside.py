@@ -20,6 +20,7 @@ from backends.trace.names import NAME
 from backends.trace.network import NETWORK, macvlan_host
 from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
 from backends.trace.path import NODE, check_size, unreachable_node_fault
+from backends.trace.queries import blocked_query, silent_servers
 from backends.trace.report import PORT, HopResult
 
 PUBLISHED, FILTER, BALANCER = "published", "filter", "balancer"
@@ -62,9 +63,7 @@ def _name(pair: Pair) -> HopOutcome:
     if answer.result == "no such name":
         message = f"{host} does not resolve, either in the swarm or on the DNS servers of {node}."
         return pair.fail(NAME, FaultCause.NAME_NOT_FOUND, message, "", "", f"queried {answer.by or 'Docker'}")
-    message = f"No DNS server responds to {pair.a.name} for {host}: {answer.result}."
-    fix, hint = "docker service update --dns-add ADDRESS", f"Docker forwards queries to the DNS servers of {node}"
-    return pair.fail(NAME, FaultCause.DNS_BROKEN, message, fix, "", hint, node=node)
+    return failed(NAME, blocked_query(pair, host) or silent_servers(pair, host, answer.result))
 
 
 def _route(pair: Pair) -> HopOutcome:

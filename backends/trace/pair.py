@@ -22,8 +22,6 @@ from backends.trace.report import HopResult, TraceHop
 HopOutcome = tuple[TraceHop, NetworkFault | None]
 #: Wrong entries in an overlay's tables, which make packets vanish without a trace.
 _ENTRIES = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS)
-#: For a fault of a whole node, the causes that a followed packet finds as a result.
-_SYMPTOMS = {FaultCause.DOCKER_RULES_LOST: (FaultCause.FIREWALL, FaultCause.DOCKER_RULES_LOST)}
 
 
 @dataclass(frozen=True)
@@ -149,8 +147,10 @@ class Pair:
                 ends = (self.address, *self.a.addresses.values(), *self._backend_addresses)
                 if known.address in ends and known.where.node in ("", *fate.nodes):
                     return known
-            elif known.where.node == fault.where.node and fault.cause in _SYMPTOMS.get(known.cause, ()):
-                return known
+            elif known.cause is FaultCause.DOCKER_RULES_LOST and known.where.node == fault.where.node:
+                is_dockers = fate.forwarded or (self.target.backends and not fate.ended.at)
+                if fault.cause is known.cause or (fault.cause is FaultCause.FIREWALL and is_dockers):
+                    return known
         return fault
 
     @property

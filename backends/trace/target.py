@@ -173,7 +173,10 @@ def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
     name = pair.networks[0].name
     connect = (command_line("docker network connect", f"{name}-2", end.name) for end in (pair.a, pair.b))
     fix = "; ".join((command_line("docker network create", f"{name}-2"), *connect))
-    return replace(fault, message=f"{name} isolates its containers: it was created with enable_icc=false.", fix=fix)
+    message = f"{name} isolates its containers: it was created with enable_icc=false."
+    hint = "connect both to a network without that option, and use the target's name"
+    # On another network, the target has another address.
+    return replace(fault, message=message, fix="" if pair.target.address else fix, evidence=(*fault.evidence, hint))
 
 
 def _frozen(pair: Pair) -> bool:
@@ -240,7 +243,7 @@ def _frozen_fault(pair: Pair) -> NetworkFault:
     name, node, id = pair.b.name, pair.node(pair.b), pair.b.id[:12]
     after = pair.evidence.after.get(pair.b.id)
     if (after is not None and after.stopped) or (pair.inside is not None and pair.inside.stopped):
-        message = f"{name} is frozen: connections open, but it never responds."
+        message = f"{name} is frozen: it never responds to connections."
         fix = command_line("docker unpause", id) + command_line(" || docker kill -s CONT", id)
         return pair.fault(FaultCause.PROCESS_FROZEN, message, fix, node, node=node)
     what = "reading packets" if pair.evidence.protocol == "udp" else "accepting connections"

@@ -35,12 +35,15 @@ from backends.trace.evidence import (
     names_of,
     virtual,
 )
+from backends.trace.queries import follow_queries
 
 _Response = TypeVar("_Response", bound=msgspec.Struct)
 #: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
 _WATCH_SHORT, _WATCH_MEDIUM, _WATCH_LONG = 0.5, 0.8, 4.0
 #: Failed connections of a client that a few earlier traces may have caused.
 _OWN_FAILURES = 12
+#: Seconds after which an engine counts as hung. Half of what the doctor allows, since a trace has ten in all.
+_ENGINE_TIMEOUT = 4.0
 #: Seconds that sniffing may take.
 _SNIFF_TIMEOUT = 5.0
 #: Seconds to wait for a connection. Many UDP services never reply, and a followed packet shows whether they got it.
@@ -81,7 +84,12 @@ class Tester:
             *(self._watch_attempts(endpoint, _WATCH_SHORT) for endpoint in self._from), *map(self._resolve, self._from)
         )
         found.view = await read(
-            self._cluster, nodes, networks.values(), dict.fromkeys(containers), names_of(found.target)
+            self._cluster,
+            nodes,
+            networks.values(),
+            dict.fromkeys(containers),
+            names_of(found.target),
+            engine_timeout=_ENGINE_TIMEOUT,
         )
         self._inaccessible = {id for id, one in found.view.access.items() if one.method is None}
         self._from, self._to = (tuple(map(self._with_local_addresses, spots)) for spots in (self._from, self._to))
@@ -290,6 +298,9 @@ class Tester:
         work += [self._retest(), *map(self._follow, suspects.failing_paths(found))]
         if found.protocol == "udp" and found.target.backends:
             work += map(self._read_tracked, self._to)
+        silent = {name for (name, _), one in found.lookups.items() if one.result not in ("ok", "no such name")}
+        for client in [one for one in self._from if one.name in silent][:1]:
+            work.append(follow_queries(self._inside, found, client, external=bool(found.target.host)))
         if no_gossip:
             # Testing from other nodes distinguishes a node that is down from a partition.
             work.append(self._try_gossip(set(self._found.view.nodes) - source_nodes, self._target_nodes()))

@@ -15,11 +15,12 @@ from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace import owners
 from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
-from backends.trace.evidence import Evidence
-from backends.trace.names import DOCKER_DNS, NAME, lookup_fault
+from backends.trace.evidence import DOCKER_DNS, Evidence
+from backends.trace.names import NAME, lookup_fault
 from backends.trace.network import DEFAULT_BRIDGE
 from backends.trace.owners import DnsName
 from backends.trace.pair import HopOutcome, Pair, failed, unknown
+from backends.trace.queries import follow_queries
 
 _HOST_NAME = "host.docker.internal"
 _NO_SUCH_NAME = "no such name"
@@ -56,6 +57,8 @@ async def diagnose(
     if client.id and inside is None:
         return unknown(NAME, f"{name}: {answer.result}; {client.name} could not be inspected")
     if is_broken or (networks and inside is not None and DOCKER_DNS not in inside.servers):
+        if is_broken:
+            await follow_queries(cluster.inside, pair.evidence, client, external=False)
         return failed(NAME, lookup_fault(pair, name, answer))
     if answer.result != _NO_SUCH_NAME and not is_dockers and (inside is None or inside.outside):
         return None  # the external server may know it

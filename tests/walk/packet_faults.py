@@ -48,6 +48,7 @@ ip route add 192.0.2.0/24 via $OUT
 busybox httpd -p 9100 -h /tmp
 docker network create -d macvlan -o parent=eth0 --subnet ${W%.*}.0/24 lan
 docker run -d --name printer --network lan --ip ${W%.*}.200 $BOX
+docker run -d --name scanner --network lan --ip ${W%.*}.201 $BOX
 until [ -n "$(id_of db)" ]; do sleep 0.1; done
 sink nsenter -t $(docker inspect -f '{{.State.Pid}}' $(id_of db)) -n
 """,
@@ -236,6 +237,31 @@ FAULTS = {
     ),
     "outside firewall": _rule(
         OUTSIDE, OUT, "filter INPUT -p tcp --dport 80 -j DROP", "no-answer", "leave manager1", fixed=False
+    ),
+    "outside neighbour": PacketFault(
+        OUTSIDE,
+        M,
+        "ip neigh replace $OUT lladdr 02:00:00:00:00:01 dev eth0",
+        "ip neigh del $OUT dev eth0",
+        "stale-neighbour",
+    ),
+    "external dns": PacketFault(
+        "app example.test:80",
+        M,
+        "iptables -I DOCKER-USER -p udp --dport 53 -j DROP; iptables -I OUTPUT -p udp --dport 53 -j DROP",
+        "iptables -D DOCKER-USER -p udp --dport 53 -j DROP; iptables -D OUTPUT -p udp --dport 53 -j DROP",
+        "firewall",
+        "DNS queries",
+        fixed=False,
+    ),
+    "embedded dns": _rule(DB, M, "filter INPUT -i lo -p udp -j DROP", "firewall", "DNS queries", "inside web iptables"),
+    "macvlan private": _setting(
+        "scanner printer:80",
+        W,
+        "inside scanner ip neigh flush all; for c in scanner printer; do inside $c ip link set eth0 type macvlan mode ",
+        "private; done",
+        "bridge; done",
+        "bridge-port",
     ),
     "macvlan down": _setting(LAN, W, "inside printer ip link set eth0 ", "down", "up", "interface-down"),
     "macvlan rule": _rule(LAN, W, "filter INPUT -j DROP", "firewall", "printer", "inside printer iptables"),

@@ -1,0 +1,67 @@
+"""Follows a client's DNS queries when no server responds to them."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from ipaddress import ip_address
+
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.follow.collect import follow
+from backends.follow.explain import explain
+from backends.probe.probes import NodeProbePool
+from backends.trace.ends import TraceEnd, TraceEndpoint
+from backends.trace.evidence import DOCKER_DNS, Evidence
+from backends.trace.pair import Pair
+from backends.trace.suspects import SuspectPath, plan
+
+_DNS_PORT = 53
+
+
+def servers_of(evidence: Evidence, client: TraceEndpoint, *, external: bool) -> list[str]:
+    """Returns the first servers that the client asks. With ``external``, also those that Docker's one forwards to."""
+    inside = evidence.view.containers.get(client.id)
+    if inside is None:
+        return list(
+            dict.fromkeys(one.by for (name, _), one in evidence.lookups.items() if name == client.name and one.by)
+        )
+    upstream = inside.upstream[:2] if external and DOCKER_DNS in inside.servers else ()
+    return [one for one in (*inside.servers[:2], *upstream) if "%" not in one]
+
+
+async def follow_queries(probes: NodeProbePool, evidence: Evidence, client: TraceEndpoint, *, external: bool) -> None:
+    """Follows a datagram to each of the client's DNS servers, and adds the results to ``evidence``."""
+    inside = evidence.view.containers.get(client.id)
+
+    async def follow_one(server: str) -> None:
+        # For a server on the node's loopback interface, Docker sends the query from the node.
+        on_node = inside is not None and server not in inside.servers and ip_address(server).is_loopback
+        sender = TraceEndpoint(client.name, client.node_id) if on_node else client
+        query = replace(evidence, target=TraceEnd(server, host=server), protocol="udp")
+        if (followed := await follow(probes, plan(query, SuspectPath(sender, server, _DNS_PORT)))) is not None:
+            evidence.queries[client.name, server] = explain(followed)
+
+    await asyncio.gather(*map(follow_one, servers_of(evidence, client, external=external)))
+
+
+def blocked_query(pair: Pair, name: str) -> NetworkFault | None:
+    """Returns the rule, route or link that stops the DNS queries of ``pair.a``, if one was found."""
+    for (client, server), fate in pair.evidence.queries.items():
+        if client == pair.a.name and fate.certain and (fault := pair.lost(fate)) is not None:
+            message = f"{name} does not resolve in {client}: its DNS queries to {server} are stopped. {fault.message}"
+            return replace(fault, message=message)
+    return None
+
+
+def silent_servers(pair: Pair, name: str, result: str) -> NetworkFault:
+    """Describes external DNS servers that give no answer, although nothing on the node stops the queries."""
+    servers = [one for one in servers_of(pair.evidence, pair.a, external=True) if one != DOCKER_DNS]
+    fates = {server: fate for (client, server), fate in pair.evidence.queries.items() if client == pair.a.name}
+    details = [
+        f"{server}: {fate.fault.message if fate.fault is not None else 'nothing listens on port 53, or it does not answer'}"
+        for server in servers
+        if (fate := fates.get(server)) is not None
+    ]
+    message = f"{name} does not resolve in {pair.a.name}: no answer from DNS server {' or '.join(servers)} ({result})."
+    hint = "set a working server with --dns, or in the node's /etc/resolv.conf or daemon.json"
+    return pair.fault(FaultCause.DNS_BROKEN, message, "", "", *details, hint, node=pair.node(pair.a))
