@@ -113,6 +113,11 @@ def _plain(hit: RuleHit) -> RuleFix:
     chain, rule = hit.chain, hit.rule
     deletes = rule.effect not in (RuleEffect.DROP, RuleEffect.REJECT) or is_narrow(chain, rule)
     command = delete_command(chain, rule) if deletes else insert_command(chain, _opening(hit))
+    if not deletes and "lo" in (hit.packet.in_interface, hit.packet.out_interface):
+        # The reply passes the same chain, and Docker's DNS server listens on a random port.
+        side = "i" if hit.packet.in_interface == "lo" else "o"
+        words = (f"{side}if", "lo", "accept") if chain.program == "nft" else (f"-{side}", "lo", "-j", "ACCEPT")
+        command = insert_words(chain, *words)
     return (
         RuleFix(plain_owner(chain), (command,), persistence_note(chain.program))
         if command

@@ -104,15 +104,14 @@ def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
         yield _expired(journey, transit)
     route = transit.routing.route if transit.routing is not None else None
     out = journey.link(space, route.interface).details if route is not None and not route.local else None
-    if out is not None and transit.arrival is not None and 0 < out.mtu < packet.size:
+    mtu = (route.mtu or out.mtu) if route is not None and out is not None else 0
+    if out is not None and transit.arrival is not None and 0 < mtu < packet.size:
         message = (
-            f"Packets of {packet.size} bytes do not fit {out.name} on {space} (MTU {out.mtu}), "
+            f"Packets of {packet.size} bytes do not fit the route via {out.name} on {space} (MTU {mtu}), "
             "and the sender gets no ICMP error that says so."
         )
-        fix = clamp_command(packet.destination, out.mtu)
-        yield fault_in(
-            space, FaultCause.MTU, message, fix, "a firewall drops the ICMP error, so path MTU discovery fails"
-        )
+        hint = "path MTU discovery fails; a firewall may drop the ICMP error"
+        yield fault_in(space, FaultCause.MTU, message, clamp_command(packet.destination, mtu), hint)
     direction = "out" if transit.arrival is None else "in" if transit.is_local else "fwd"
     for policy in transit.routing.ipsec if transit.routing is not None else ():
         source = packet.source or (transit.routing.route.source if transit.routing is not None else "")

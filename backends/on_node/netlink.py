@@ -144,6 +144,7 @@ def route_to(address: str, selectors: "dict[int, bytes] | None" = None) -> "dict
                 "interface": names.get(to_number(attributes.get(4)), ""),
                 "gateway": to_address(attributes.get(5)),
                 "source": to_address(attributes.get(7)),
+                "mtu": to_number(parse_attributes(attributes.get(8, b"")).get(2)),
                 "local": fixed[7] == 2,
             }
     except OSError as error:

@@ -84,6 +84,8 @@ class RouteLookup(KernelRoute, frozen=True, kw_only=True):
 
     source: str = ""
     local: bool = False
+    mtu: int = 0
+    """The MTU of the route; 0 if that of the interface applies."""
 
 
 class TableRoute(Value, frozen=True, kw_only=True):

@@ -187,10 +187,10 @@ class DestinationFinder:
             network = self._snapshot.networks.get(owner.network_id)
             is_on_lan = network is not None and network.driver in ("macvlan", "ipvlan")
             is_local = any(one.node_id == client.node_id for one in end.endpoints)
-            if (is_on_lan and not is_local) or await self._responds(client, address):
-                # It is routed, or a machine outside has the same address.
-                return Destination(replace(outside_end, name=end.name)) if is_on_lan else outside
-            if network is not None and (fault := self._on_other_network(client, end, network)):
+            is_routed = (is_on_lan and not is_local) or await self._responds(client, address)
+            if is_routed and not is_on_lan:
+                return outside  # a machine outside may have the same address
+            if not is_routed and network is not None and (fault := self._on_other_network(client, end, network)):
                 return Destination(hops=(*resolved, failed(NETWORK, fault)))
         end = _only_on(end if owner.key.kind is Kind.SERVICE else _without_virtual_ips(end), owner.network_id)
         return Destination(replace(end, typed=self._name if answer is not None else ""))

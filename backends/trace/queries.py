@@ -57,11 +57,8 @@ def silent_servers(pair: Pair, name: str, result: str) -> NetworkFault:
     """Describes external DNS servers that give no answer, although nothing on the node stops the queries."""
     servers = [one for one in servers_of(pair.evidence, pair.a, external=True) if one != DOCKER_DNS]
     fates = {server: fate for (client, server), fate in pair.evidence.queries.items() if client == pair.a.name}
-    details = [
-        f"{server}: {fate.fault.message if fate.fault is not None else 'nothing listens on port 53, or it does not answer'}"
-        for server in servers
-        if (fate := fates.get(server)) is not None
-    ]
+    places = {server: fate.fault for server, fate in fates.items() if fate.fault is not None and server in servers}
+    details = [f"{server}: {fault.message}" for server, fault in places.items()]
     message = f"{name} does not resolve in {pair.a.name}: no answer from DNS server {' or '.join(servers)} ({result})."
     hint = "set a working server with --dns, or in the node's /etc/resolv.conf or daemon.json"
     return pair.fault(FaultCause.DNS_BROKEN, message, "", "", *details, hint, node=pair.node(pair.a))
