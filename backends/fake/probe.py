@@ -247,7 +247,6 @@ def _node(namespace: FakeNamespace, request: Obj) -> Obj:
         "missing": [],
         "firewall": rules(world, host),
         "sockets": list(listeners(world, host, None)),
-        "secrets": {},
         "held": held,
     }
 

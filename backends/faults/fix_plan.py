@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from backends.change.cli.words import separate_commands
 from backends.change.line import parse_line
@@ -41,6 +42,8 @@ _EFFECTS = (
     (r"(?:ip(?: -6)? link|bridge link|ethtool) ", f"Changes an interface. {_UNTIL_REBOOT}"),
     (r"ip(?: -6)? (?:route|rule) ", f"Changes the routing, for other connections too. {_UNTIL_REBOOT}"),
     (r"ip(?: -6)? neigh |bridge fdb ", "Changes the kernel's record of where an address is."),
+    (r"ip xfrm policy delete ", "Deletes an IPsec policy. The packets that it stopped then pass."),
+    (r"ip address del ", "Removes an IP address. Connections that use it break."),
     (r"conntrack -D ", "Deletes connection tracking entries. The next packet of each flow is routed anew."),
     (r"tc ", f"Changes an interface's traffic control. {_UNTIL_REBOOT}"),
     (r"docker exec ", "Runs in the container. The change is lost when the container is replaced."),
@@ -121,9 +124,13 @@ def _commands(text: str) -> list[str]:
     """
     lexer = shlex.shlex(re.sub(r"\$\([^()]*\)", "…", text), posix=True, punctuation_chars=";&|<>")
     lexer.whitespace_split, lexer.commenters = True, ""
-    words = " ".join("…" if re.search(r"\s", word) else word for word in lexer)
+    pairs = pairwise(["", *lexer])
+    words = " ".join(
+        " ; ".join(_commands(word)) if before == "-ec" else "…" if re.search(r"\s", word) else word
+        for before, word in pairs
+    )
     parts = re.split(r" (?:;|&&|\|\|?) ", words)
-    return [re.sub(r"^nsenter (?:--net=\S+|-t \S+ -n) ", "", part) for part in parts]
+    return [re.sub(r"^nsenter (?:--net=\S+|-t \S+ -n) (?:sh -ec )?", "", part) for part in parts]
 
 
 def _node_id(snapshot: Snapshot, name: str) -> str | None:

@@ -94,7 +94,7 @@ async def run_fix(changer: Changer, fix: ShellFix, method: PrivilegeMethod) -> F
 
 async def _execute(cluster: Cluster, fix: ShellFix, method: PrivilegeMethod) -> FixResult:
     # The script goes to standard input, so that the user's login shell does not parse it.
-    run = command_line("exec sh -c", fix.command)
+    run = command_line("exec sh -ec", fix.command)
     script = f'PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"; export PATH; cd /; {run} </dev/null 2>&1\n'
     output, code, problem, started = b"", None, "", False
     try:

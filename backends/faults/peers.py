@@ -118,7 +118,7 @@ def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evid
 
 def _in_overlay(network: Network, *commands: str) -> str:
     """Returns a shell command that runs ``commands`` in the namespace of an overlay network."""
-    command = commands[0] if len(commands) == 1 else command_line("sh -c", "; ".join(commands))
+    command = commands[0] if len(commands) == 1 else command_line("sh -ec", "; ".join(commands))
     return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) {command}"
 
 

@@ -106,15 +106,22 @@ def is_narrow(chain: Chain, rule: FirewallRule) -> bool:
     hosts = [value for key in ("saddr", "daddr", "original_daddr") for value in rule.values(key)]
     if len(ports) > 1 or any("-" in port for port in ports):
         return False
+    if not rule.tests("saddr") and any(_is_exception(one, rule) for one in chain.rules[: chain.rules.index(rule)]):
+        return False  # it closes the port or host to the rest of the world
     if any(not re.search("[/-]", host) for host in hosts):
         return all(len(match.elements) == 1 for match in places)
     protocols = rule.values("protocol")
     if ports or (protocols and {"tcp", "udp"}.isdisjoint(protocols)):
-        # After rules that admit some hosts, it closes the port to the world.
-        return not any(
-            one.effect in (RuleEffect.ACCEPT, RuleEffect.RETURN)
-            and one.tests("saddr")
-            and (one.values("dport") == rule.values("dport") and one.values("protocol") == protocols)
-            for one in chain.rules[: chain.rules.index(rule)]
-        )
+        return True
     return rule.tests("length", "mark") or not {"statistic", "numgen"}.isdisjoint(rule.values(OPAQUE))
+
+
+def _is_exception(earlier: FirewallRule, drop: FirewallRule) -> bool:
+    """Returns whether ``earlier`` admits part of what ``drop`` would stop: some senders, or some ports of its host."""
+    if earlier.effect not in (RuleEffect.ACCEPT, RuleEffect.RETURN) or drop.tests("length", "mark", OPAQUE):
+        return False
+    pairs = ((earlier.values(key), drop.values(key)) for key in ("protocol", "dport", "daddr"))
+    if any(own and its and own != its for own, its in pairs):
+        return False
+    by_sender = earlier.tests("saddr") or any(name != "lo" for name in earlier.values("iif"))
+    return by_sender or (earlier.tests("dport") and drop.tests("daddr") and not drop.tests("dport"))

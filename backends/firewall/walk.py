@@ -48,6 +48,10 @@ def counter_rises(chains: Sequence[Chain], before: Sequence[Chain]) -> dict[Fire
     return {rule: packets - old[key] for key, rule, packets in counters(chains) if packets >= old.get(key, packets + 1)}
 
 
+#: A counter that rose by more than a trace sends is moved by other traffic, and proves nothing.
+_MAX_OWN_PACKETS = 150
+
+
 @dataclass(frozen=True, slots=True)
 class RuleHit:
     """A rule, or a policy, that drops or translates a packet."""
@@ -212,7 +216,7 @@ class PacketWalk:
         return True, may_pass
 
     def _hit(self, chain: Chain, rule: FirewallRule, is_sure: bool) -> RuleHit:
-        is_certain = is_sure or self._rises.get(rule, 0) > 0
+        is_certain = is_sure or 0 < self._rises.get(rule, 0) <= _MAX_OWN_PACKETS
         is_tracked = self._is_tracked and self._has_conntrack
         return RuleHit(chain, rule, is_certain, self.packet, tuple(self._visited), is_tracked)
 

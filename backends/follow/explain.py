@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import product
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
@@ -113,20 +114,26 @@ def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[N
     """Yields the suspects in the order of their strength; ``None`` for each that is ruled out."""
     journey, request, reply = followed.journey, followed.request, followed.reply
     yield from (stack.bad_translation(journey, one) for one in request.transits)
+    if leg is request and delivered and journey.refusal is not None:
+        # The server refused it, or a rule did in its place. Nothing that drops packets can be at fault.
+        decision = request.transits[-1].decision()
+        if decision is not None and decision.outcome is FirewallOutcome.BLOCKS and decision.action == "rejects":
+            yield _firewall(request.transits[-1], decision)
+        yield from (routes.misrouted(journey, one) for one in request.transits[-1:])
+        return
     if leg is request:
         yield from _proven(followed, request)
     yield from (stack.not_masqueraded(journey, one) for one in request.transits)
     if leg is not request:
         yield from _proven(followed, leg)
-    silent = journey.refusal is None
-    if leg is request and delivered and reply is not None and silent and not _is_overloaded(followed):
+    if leg is request and delivered and reply is not None:
         # Many UDP services never reply, so only a counter shows that there was a reply to drop.
         decision = reply.transits[0].decision()
         if journey.plan.protocol != "udp" or (decision is not None and decision.packets):
             yield from _proven(followed, reply)
-            yield from _probable(followed, reply)
-    if silent or not delivered or leg is not request:
-        yield from _probable(followed, leg) if journey.plan.protocol != "udp" or not delivered else ()
+            yield from () if _is_overloaded(followed) else _probable(followed, reply)
+    if leg is not request or not delivered or (journey.plan.protocol != "udp" and not _is_overloaded(followed)):
+        yield from _probable(followed, leg)
 
 
 def _proven(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]:
@@ -134,7 +141,10 @@ def _proven(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]
     journey, last = followed.journey, leg.transits[-1]
     if last.departure is None:
         yield from _in_stack(followed, last)
-    yield from (routes.misrouted(journey, one) for one in leg.transits)
+    # An odd route is at fault only if the packet did not get to its destination's node all the same.
+    home = journey.plan.servers.get(last.destination) if not last.packet.is_reply else journey.plan.client.node_id
+    has_arrived = home == last.namespace.node_id != leg.transits[0].namespace.node_id
+    yield from (routes.misrouted(journey, one) for one in leg.transits[-1 if has_arrived else 0 :])
     yield from _on_segment(followed, last, leg.tail)
     if leg.tunnel:
         outer = leg.tunnel[-1]
@@ -158,7 +168,7 @@ def _in_stack(followed: FollowedPacket, transit: Transit) -> Iterator[NetworkFau
     if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
         yield routes.misrouted(journey, transit)
         yield _firewall(transit, decision)
-    yield links.traffic_control(journey, _own_links(followed, transit), counted=True)
+    yield links.traffic_control(journey, *_own_links(followed, transit), counted=True)
     yield from stack.kernel_faults(journey, transit)
 
 
@@ -168,11 +178,18 @@ def _firewall(transit: Transit, decision: Decision) -> NetworkFault:
     return stack.firewall_fault(transit.namespace, packet, decision, tunnel=transit.is_tunnel)
 
 
-def _own_links(followed: FollowedPacket, transit: Transit) -> list[PathLink]:
-    """Returns the interfaces on which the packet came into the namespace, and should leave it."""
+def _own_links(followed: FollowedPacket, transit: Transit) -> tuple[list[PathLink], list[PathLink]]:
+    """Returns the interfaces on which the packet came into the namespace, and the one on which it should leave."""
     out = transit.routing.route.interface if transit.routing is not None and not transit.is_local else ""
-    names = (transit.packet.in_port, transit.packet.in_interface, out)
-    return [followed.journey.link(transit.namespace, name) for name in names if name]
+    link = partial(followed.journey.link, transit.namespace)
+    came = (transit.packet.in_port, transit.packet.in_interface)
+    return [link(name) for name in came if name], [link(name) for name in (out,) if name]
+
+
+def _at_last_sighting(tail: Sequence[PathStep], segment: list[PathLink]) -> tuple[list[PathLink], list[PathLink]]:
+    """Returns the same for a packet between two IP stacks."""
+    entered = [one.link for one in tail[-1:] if not one.seen.outgoing]
+    return entered, [one for one in segment if all(one != step.link for step in tail)][: 2 if tail else 1]
 
 
 def _ends(followed: FollowedPacket, transit: Transit) -> tuple[PathLink, PathLink | None] | None:
@@ -210,10 +227,10 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
         if owner is not None and any(one.link == owner for one in tail):
             yield links.arp_ignored(journey, owner)
         yield from _arp_filters(followed, transit, sender, owner)
-    if tail:
-        yield links.traffic_control(
-            journey, [one for one in segment if unresolved or one.namespace == tail[-1].namespace], counted=True
-        )
+    if tail or unresolved:
+        yield links.traffic_control(journey, *_at_last_sighting(tail, segment), counted=True)
+    if unresolved and owner is not None and any(one.link == owner for one in tail):  # the ARP reply is what is lost
+        yield links.traffic_control(journey, segment, segment, counted=True)
     for port, packet in _bridge_passes(followed, tail, segment):
         decision = _decide(followed, port.namespace, packet)
         if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
@@ -267,7 +284,8 @@ def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) 
     if choice is None or choice.route is None or not sender.details.up:
         return None
     silent = f"{transit.next_hop} does not respond to {_lookup(transit)} on {sender.details.name}"
-    if choice.is_special:
+    # On a link that a route leads to directly, the destination itself may be down.
+    if choice.is_special and (choice.route.gateway or choice.by_policy or choice.route.to.endswith(("/32", "/128"))):
         return routes.blame_choice(transit, choice, silent)
     if choice.route.gateway and sender.details.carrier and journey.peer(sender) is None:
         message = f"The default gateway of {transit.namespace}, {transit.next_hop}, does not respond."
@@ -301,19 +319,16 @@ def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | Non
         ):
             yield _firewall(last, decision)
         if decision is not None and decision.outcome is FirewallOutcome.ACCEPTS:
-            yield links.traffic_control(journey, _own_links(followed, last), counted=False)
+            yield links.traffic_control(journey, *_own_links(followed, last), counted=False)
         return
     tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel]
     for port, packet in _bridge_passes(followed, tail, segment):
         decision = _decide(followed, port.namespace, packet)
         if decision is not None and decision.outcome is FirewallOutcome.MAY_BLOCK:
             yield stack.firewall_fault(port.namespace, packet, decision)
-        yield links.traffic_control(journey, [one for one in segment if one.namespace == port.namespace], counted=False)
+        yield links.traffic_control(journey, *_at_last_sighting(tail, segment), counted=False)
     seen = [one.link for one in tail]
     yield links.xdp([one for one in segment if one not in seen][:1])
-    choice = routes.choice_of(last)
-    if choice is not None and choice.is_special and _expected_node(followed, last):
-        yield routes.blame_choice(last, choice, f"they never arrive on {_expected_node(followed, last)}")
 
 
 def _expected_node(followed: FollowedPacket, transit: Transit) -> str:
@@ -361,6 +376,9 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
         service = f" ({last.packet.protocol.upper()} {port})" if port else ""
         message = f"The {what}{service} leave {node}, but never arrive on {other}."
         hint = "they are lost between the nodes: check the provider's firewall or security group, and the switches"
+        if choice is not None and choice.is_special:
+            message = f"{message[:-1]}. {node} sends them by {choice}."
+            cause, hint = FaultCause.PACKET_DROPPED, "either that route is wrong, or something beyond it drops them"
         return NetworkFault(cause, message, FaultLocation("", node, other), evidence=(hint, where, route))
     hint = "they are lost beyond this node: at the destination, or on a firewall or router on the way"
     message = f"The {what} to {to} leave {node} on {final.seen.interface}, and nothing comes back."

@@ -9,6 +9,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from backends import quoting
+from backends.firewall.owners import DOCKER_BRIDGE
 from backends.probe.packet_responses import LinkDetails, NamespaceCapture, PacketSighting
 from backends.quoting import command_line
 
@@ -48,7 +49,7 @@ class PathNamespace:
         else:
             enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])}) -n"
         return (
-            f"{enter} sh -c {quoting.quote(command)}" if "; " in command or " && " in command else f"{enter} {command}"
+            f"{enter} sh -ec {quoting.quote(command)}" if "; " in command or " && " in command else f"{enter} {command}"
         )
 
 
@@ -177,7 +178,7 @@ class Journey:
     def is_node_local(self, link: PathLink) -> bool:
         """Returns whether an interface is on one of Docker's bridge networks, which end at their node."""
         bridge = self.bridge(self.peer(link)) or link
-        return not bridge.namespace.at and bridge.details.name.startswith(("docker", "br-"))
+        return not bridge.namespace.at and DOCKER_BRIDGE.fullmatch(bridge.details.name) is not None
 
     def segment(self, sender: PathLink, receiver: PathLink | None) -> list[PathLink]:
         """Returns the interfaces that a frame from ``sender`` to ``receiver`` has to cross, where known."""

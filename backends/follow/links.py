@@ -93,14 +93,18 @@ def _bridge_for(journey: Journey, port: PathLink, peer: PathLink | None) -> str:
     return ""
 
 
-def traffic_control(journey: Journey, links: Iterable[PathLink], *, counted: bool) -> NetworkFault | None:
-    """Blames a queueing discipline on one of ``links``.
+def traffic_control(
+    journey: Journey, entered: Iterable[PathLink], not_left: Iterable[PathLink], *, counted: bool
+) -> NetworkFault | None:
+    """Blames the ingress qdisc of an interface that the packet ``entered``, or an egress one that it has ``not_left``.
 
     With ``counted``, it must have dropped packets. Otherwise any that can hold filters will do: a redirect counts none.
     """
-    for link in links:
+    for link, is_ingress in (*((one, True) for one in entered), *((one, False) for one in not_left)):
         for queue in journey.captures[link.namespace].queues:
             if queue.interface != link.details.name or queue.kind in _DEFAULT_QDISCS:
+                continue
+            if queue.kind != "clsact" and (queue.kind == "ingress") is not is_ingress:
                 continue
             if queue.drops > 0 if counted else queue.kind in _FILTER_QDISCS:
                 message = f"The {queue.kind} qdisc (tc) of {link}{_role(journey, link)} stops the packets."
@@ -138,6 +142,8 @@ def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFau
             return fault_in(link.namespace, FaultCause.KERNEL_SETTING, f"ARP is switched off on {link}.", fix)
     if not cached or cached == owner.details.mac or not owner.details.mac:
         return None
+    if transit.routing is not None and cached in transit.routing.claims:
+        return None  # proxy ARP, as in many clouds
     message = f"{transit.namespace} sends {transit.what} for {address} to the wrong MAC address."
     fix = command_line("ip neigh del", address, "dev", sender.details.name)
     entry = f"its neighbour entry is {cached}, but {owner} has {owner.details.mac}"

@@ -65,7 +65,7 @@ class RouteChoice:
         ip, rule = "ip -6" if ":" in self.address else "ip", self.rule
         if rule is not None and self.by_policy:
             if rule.kind or (rule.destination and not rule.inverted) or rule.priority < 2:
-                return f"{ip} {command_line('rule del pref', rule.priority)}"
+                return f"{ip} {command_line('rule del pref', rule.priority, *_rule_text(rule).split())}"
             # A wide rule serves other traffic, such as a VPN's.
             return f"{ip} {command_line('rule add to', self.address, 'lookup', 'main', 'pref', rule.priority - 1)}"
         return f"{ip} route del {join(_route_arguments(self.route))}" if self.route is not None else ""

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address, ip_network
 
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.firewall.decide import Decision
+from backends.firewall.decide import Decision, FirewallOutcome
 from backends.firewall.packet import FirewallPacket
 from backends.follow.journey import Journey, PathNamespace
 from backends.follow.routes import fault_in, setting_name, sysctl, within
@@ -32,8 +32,9 @@ def firewall_fault(
         traffic = f"{'neighbour discovery (ICMPv6)' if ':' in packet.destination else 'ARP'} for {packet.destination}"
     else:
         traffic = f"{packet.size}-byte pings to {packet.destination}"
+    action = f"{'probably ' * (decision.outcome is FirewallOutcome.MAY_BLOCK)}{decision.action or 'drops'}"
     tool = f" ({decision.owner})" if decision.owner else ""
-    message = f"The firewall {'in' if namespace.at else 'on'} {namespace}{tool} {decision.action or 'drops'} {traffic}."
+    message = f"The firewall {'in' if namespace.at else 'on'} {namespace}{tool} {action} {traffic}."
     count = f"it matched {plural(decision.packets, 'packet')} during the test" if decision.packets else ""
     cause = FaultCause.VXLAN_BLOCKED if tunnel else FaultCause.FIREWALL
     return fault_in(namespace, cause, message, decision.fix, decision.rule, count, decision.note)
@@ -50,7 +51,8 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
         is_expected = address in {packet.destination, *plan.servers, *relays} and port in {packet.port, *plan.ports}
         # Docker's own rule is right as long as a container has the address.
         is_alive = address in plan.held.get(space.node_id, ()) or bool(space.at)
-        if not is_expected and rule is not None and not (rule.owner == "Docker" and is_alive):
+        is_its_doing = decision is not None and decision.rewritten is not None
+        if not is_expected and is_its_doing and rule is not None and not (rule.owner == "Docker" and is_alive):
             change = f"port {packet.port} of {packet.destination} to port {port} of {address}"
             message = f"A NAT rule {'in' if space.at else 'on'} {space} redirects {change}."
             cause = FaultCause.STALE_PORT_RULE if rule.owner == "Docker" else FaultCause.FIREWALL
@@ -112,25 +114,8 @@ def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
         )
         hint = "path MTU discovery fails; a firewall may drop the ICMP error"
         yield fault_in(space, FaultCause.MTU, message, clamp_command(packet.destination, mtu), hint)
-    direction = "out" if transit.arrival is None else "in" if transit.is_local else "fwd"
-    for policy in transit.routing.ipsec if transit.routing is not None else ():
-        source = packet.source or (transit.routing.route.source if transit.routing is not None else "")
-        applies = policy.direction == direction or (direction, policy.direction) == ("fwd", "out")
-        if (
-            applies
-            and within(source, policy.source)
-            and within(transit.destination, policy.destination)
-            and policy.port in (0, packet.port)
-        ):
-            effect = "blocks" if policy.blocks else "requires encryption for"
-            message = (
-                f"An IPsec policy on {space} {effect} {transit.what} from {policy.source} to {policy.destination}."
-            )
-            fix = command_line("ip xfrm policy delete index", policy.index, "dir", policy.direction)
-            yield fault_in(
-                space, FaultCause.ENCRYPTION, message, fix, "it is not one of Docker's; ip xfrm policy lists it"
-            )
-    if transit.is_local and capture.counters.get("InCsumErrors"):
+    yield from _ipsec(journey, transit)
+    if transit.is_local and journey.plan.protocol != "udp" and capture.counters.get("InCsumErrors"):
         yield _corrupt(journey, transit)
     off = f"ipv6/conf/{packet.in_interface}/disable_ipv6"
     if ":" in packet.destination and capture.settings.get(off):
@@ -140,6 +125,27 @@ def kernel_faults(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
             f"IPv6 is switched off on {packet.in_interface} of {space}.",
             sysctl(off, 0),
         )
+
+
+def _ipsec(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
+    """Yields an IPsec policy that blocks the packet, or wants it encrypted while the kernel counts failures."""
+    space, packet, state = transit.namespace, transit.packet, transit.routing
+    directions = ("out",) if transit.arrival is None else ("in",) if transit.is_local else ("fwd", "out")
+    failures = [name for name in journey.captures[space].counters if name.startswith("Xfrm")]
+    for policy in state.ipsec if state is not None else ():
+        source = packet.source or (state.route.source if state is not None else "")
+        ends = within(source, policy.source) and within(transit.destination, policy.destination)
+        service = policy.port in (0, packet.port) and policy.protocol in ("", packet.protocol)
+        if policy.direction not in directions or not ends or not service:
+            continue
+        traffic = f"{transit.what} from {policy.source} to {policy.destination}"
+        if policy.blocks:
+            fix = command_line("ip xfrm policy delete index", policy.index, "dir", policy.direction)
+            yield fault_in(space, FaultCause.ENCRYPTION, f"An IPsec policy on {space} blocks {traffic}.", fix)
+        elif failures:
+            message = f"An IPsec policy on {space} requires encryption for {traffic}, but no tunnel carries them."
+            hint = "repair that tunnel; if the policy is left over, remove it with ip xfrm policy delete"
+            yield fault_in(space, FaultCause.ENCRYPTION, message, "", f"{failures[0]} rose during the test", hint)
 
 
 def _expired(journey: Journey, transit: Transit) -> NetworkFault:

@@ -24,14 +24,7 @@ _PROTOCOLS = {6: "tcp", 17: "udp", 1: "icmp", 58: "icmp"}
 _TIMESTAMP = 35  # SO_TIMESTAMPNS
 _MAX_SIGHTINGS = 400
 #: Kernel counters of dropped packets, in the files of ``/proc/net``.
-_COUNTERS = (
-    "InCsumErrors",
-    "IPReversePathFilter",
-    "ListenOverflows",
-    "RcvbufErrors",
-    "TCPMD5NotFound",
-    "TCPMinTTLDrop",
-)
+_COUNTERS = ("InCsumErrors", "ListenOverflows", "XfrmInTmplMismatch", "XfrmOutNoStates")
 _stop = {}  # type: dict[int, threading.Event]
 
 
@@ -130,7 +123,8 @@ def _counters() -> "dict[str, int]":
         for name, value in zip(names.split(), values.split()):
             if name in _COUNTERS:
                 counters[name] = counters.get(name, 0) + int(value)
-    return counters
+    rows = (line.split() for line in read("/proc/thread-self/net/xfrm_stat").splitlines())
+    return dict(counters, **{name: int(value) for name, value in rows if name in _COUNTERS})
 
 
 class _NamespaceTap:

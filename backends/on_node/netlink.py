@@ -109,6 +109,7 @@ def links(*, details: bool = False) -> "list[dict[str, Any]]":
         if details:
             port = parse_attributes(info.get(5, b"")) if to_text(info.get(4)) == "bridge" else {}
             interfaces[index].update(
+                master=to_number(attributes.get(10)) if port else 0,  # not a bond or a VRF
                 mac=_mac(attributes.get(1)),
                 arp=not flags & _NO_ARP,
                 xdp=bool(to_number(parse_attributes(attributes.get(43, b"")).get(2))),

@@ -229,7 +229,6 @@ def node() -> "dict[str, Any]":
         "missing": missing,
         "firewall": firewall.rules(),
         "sockets": [one for one in sockets(all_pids()) if one["state"] == "listening"],
-        "secrets": _counters_of_ipsec(),
         "held": namespace_addresses(),
     }
 
@@ -248,12 +247,3 @@ def namespace_addresses() -> "list[list[Any]]":
             continue  # it was just removed
         entries += [[name, a.partition("/")[0], one["peer"]] for one in links for a in one["addresses"]]
     return [one for one in entries if one[1] not in ("127.0.0.1", "::1")]
-
-
-def _counters_of_ipsec() -> "dict[str, int]":
-    counters = {}
-    for line in read("/proc/thread-self/net/xfrm_stat").splitlines():
-        name, value = line.split()
-        if int(value):
-            counters[name] = int(value)
-    return counters

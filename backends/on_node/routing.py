@@ -117,6 +117,7 @@ def _ipsec_policies(family: int) -> "Iterator[dict[str, Any]]":
                     "source": _subnet(fixed[16 : 16 + size], fixed[43]),
                     "destination": _subnet(fixed[:size], fixed[42]),
                     "port": int.from_bytes(fixed[32:34], "big"),
+                    "protocol": {0: "", 6: "tcp", 17: "udp", 1: "icmp", 58: "icmp"}.get(fixed[44], "other"),
                     "direction": ("in", "out", "fwd")[fixed[160]],
                     "blocks": bool(fixed[161]),
                     "index": to_number(fixed[156:160]),

@@ -129,6 +129,7 @@ class IpsecPolicy(Value, frozen=True, kw_only=True):
     source: str
     destination: str
     direction: str
+    protocol: str = ""
     port: int = 0
     blocks: bool = False
     index: int = 0

@@ -121,8 +121,6 @@ class NodeNetState(Value, frozen=True, kw_only=True):
     firewall: Rules = field(default_factory=Rules)
     sockets: tuple[Socket, ...] = ()
     """Listening sockets."""
-    secrets: dict[str, int] = field(default_factory=dict)
-    """The kernel's non-zero IPsec error counters from ``xfrm_stat``, such as ``XfrmInNoStates``."""
     held: tuple[tuple[str, str, int], ...] = ()
     """(namespace name, IP address, veth peer index) for each address in Docker's network namespaces.
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from backends.faults.fault import FaultCause
 from backends.faults.rules import faults
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.state.wording import listing, plural
 from backends.trace import client, names, network, outside, path, target
 from backends.trace.ends import TraceEndpoint
 from backends.trace.evidence import Evidence
@@ -50,6 +50,7 @@ def report(evidence: Evidence) -> TraceReport:
     """
     checks = outside.checks_for(evidence) or _CONTAINER_CHECKS
     pairs = pairs_of(evidence)
+    total = len(pairs)
     if evidence.protocol == "udp" and any(one.fate is not None for one in pairs):
         # Only a few packets are followed, and silence says nothing about the other paths.
         pairs = [one for one in pairs if one.fate or not one.connection or one.connection.result != "timed out"]
@@ -61,11 +62,13 @@ def report(evidence: Evidence) -> TraceReport:
     port = f":{listing([str(port) for port in evidence.ports])}" if evidence.ports else ""
     name = f"{evidence.target.name}{port}{'/udp' if evidence.protocol == 'udp' else ''}"
     draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.access.values()))
+    untested = f"{plural(total - len(pairs), 'other UDP path')} not tested" if total > len(pairs) else ""
+    impact = "; ".join(filter(None, (_impact(draft, evidence), untested)))
     remarks = {one.message: one for traced in paths for one in traced.remarks if one != draft.fault}
     return replace(
         draft,
         message=_summary(draft, evidence.target.address),
-        impact=_impact(draft, evidence),
+        impact=impact,
         remarks=tuple(remarks.values()),
     )
 

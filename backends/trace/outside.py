@@ -182,6 +182,11 @@ def _own_listeners(pair: Pair) -> set[str]:
     return {one.local for one in (node.sockets if node is not None else ()) if (one.port, one.protocol) == wanted}
 
 
+def _is_backlogged(pair: Pair) -> bool:
+    node = pair.view.nodes.get(pair.b.node_id) if pair.b is not None else None
+    return node is not None and any(one.waiting and one.port == pair.port for one in node.sockets)
+
+
 def _firewall(pair: Pair) -> HopOutcome:
     """Checks the firewalls of the nodes, by what they did to the connection or to its followed packet."""
     fate = pair.fate
@@ -286,6 +291,9 @@ def _listener(pair: Pair) -> HopOutcome:
     is_ignored = fate is not None and fate.delivered and pair.evidence.protocol == "tcp"
     if not is_refused and not is_ignored:
         return outcomes[0] if outcomes else unknown(target.LISTENER, "no connection reached it")
+    if not is_refused and not _is_backlogged(pair):
+        message = f"Connections to port {pair.port} arrive on {node}, but get no response."
+        return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message, node=node)
     if not is_refused:
         message = f"The process behind port {pair.port} on {node} is not accepting connections: its queue is full."
         return pair.fail(target.LISTENER, FaultCause.PROCESS_FROZEN, message, node=node)

@@ -253,8 +253,7 @@ def _encryption_fault(pair: Pair) -> NetworkFault | None:
     detail = (
         f"{blocked['sent']} sent from {a}, {blocked['arrived']} seen on {b}, {blocked['passed']} passed its firewall"
     )
-    errors = view.nodes[target].secrets if target in view.nodes else {}
-    if keys := errors.get("XfrmInNoStates", 0) or blocked["passed"]:
+    if keys := blocked["passed"]:
         message = f"Encrypted packets from {a} cannot be decrypted on {b}: the IPsec key is missing."
         count = f"at least {keys} packets arrived without a known key"
         fault = pair.fault(FaultCause.ENCRYPTION, message, "", b, detail, count)

@@ -41,7 +41,11 @@ def test_sightings_are_ordered_without_comparing_clocks() -> None:
     ("rules", "routes", "removal"),
     [
         ([], [TableRoute(to="10.8.0.0/16", kind="blackhole")], "ip route del blackhole 10.8.0.0/16"),
-        ([PolicyRule(priority=9, kind="prohibit", protocol="tcp", ports=(80, 80))], [], "ip rule del pref 9"),
+        (
+            [PolicyRule(priority=9, kind="prohibit", protocol="tcp", ports=(80, 80))],
+            [],
+            "ip rule del pref 9 from all ipproto tcp dport 80 prohibit",
+        ),
         ([PolicyRule(priority=9, kind="prohibit", protocol="udp")], [], None),
         ([PolicyRule(priority=9, table=51820, interface="eth0")], [VPN], None),
         ([PolicyRule(priority=9, table=51820, mark=1)], [VPN], None),
@@ -66,4 +70,4 @@ def test_only_the_deciding_rule_or_route_is_blamed(rules: list, routes: list, re
 @pytest.mark.parametrize("at", ["", "a" * 64, "b" * 12, "c" * 10, "ingress_sbox"])
 def test_every_command_of_a_fix_runs_in_its_namespace(at: str) -> None:
     command = PathNamespace("node", at).command("ip link set eth0 up; ip neigh flush all")
-    assert command.endswith("sh -c 'ip link set eth0 up; ip neigh flush all'") is bool(at)
+    assert command.endswith("sh -ec 'ip link set eth0 up; ip neigh flush all'") is bool(at)
