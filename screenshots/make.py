@@ -83,6 +83,8 @@ SHOTS: tuple[Shot, ...] = (
     Shot("traffic-80x24", "traffic", size=SMALL),
     Shot("trace-160x48", "services", TRACED),
     Shot("trace-80x24", "services", TRACED, SMALL),
+    Shot("routes-160x48", "routes"),
+    Shot("trace-url-160x48", "services", ("colon", *"trace https://metrics.example.com/", "enter")),
     Shot("names-160x48", "services", ("slash", *"shop_web", "enter", "e")),
     Shot("doctor-160x48", "services", ("colon", *"doctor", "enter")),
     Shot("stacks-160x48", "stacks", ("j", "j")),

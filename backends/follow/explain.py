@@ -69,7 +69,10 @@ def explain(followed: FollowedPacket) -> PacketFate:
     if leg is request and delivered and (refusal or journey.plan.protocol != "tcp" or _is_overloaded(followed)):
         return replace(fate, delivered=True)
     if leg is request and refusal is not None and (refusal.seen.role == "reset" or journey.result == "refused"):
-        return fate if not journey.plan.servers else replace(fate, fault=_place(followed, leg, where, fate.unread))
+        # Somebody else has refused it only if the server was watched, and never saw it.
+        watched = {address for space in journey.captures for address in journey.addresses(space)}
+        is_intercepted = end.destination in journey.plan.servers and end.destination in watched
+        return replace(fate, fault=_place(followed, leg, where, fate.unread)) if is_intercepted else fate
     fault = _place(followed, leg, where, fate.unread)
     left = fault.cause is FaultCause.NO_ANSWER and (leg.tunnel or leg.transits)[-1].departure is not None
     return replace(fate, fault=fault, left=left)
@@ -380,9 +383,12 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
             message = f"{message[:-1]}. {node} sends them by {choice}."
             cause, hint = FaultCause.PACKET_DROPPED, "either that route is wrong, or something beyond it drops them"
         return NetworkFault(cause, message, FaultLocation("", node, other), evidence=(hint, where, route))
+    if last.is_tunnel:
+        to, what = leg.transits[-1].destination, leg.transits[-1].what
     hint = "they are lost beyond this node: at the destination, or on a firewall or router on the way"
     message = f"The {what} to {to} leave {node} on {final.seen.interface}, and nothing comes back."
-    return NetworkFault(FaultCause.NO_ANSWER, message, evidence=(hint, route))
+    unwatched = "the node that has this address could not be inspected" if to in followed.journey.plan.servers else ""
+    return NetworkFault(FaultCause.NO_ANSWER, message, evidence=tuple(filter(None, (hint, unwatched, route))))
 
 
 def _unread(followed: FollowedPacket) -> str:

@@ -313,5 +313,8 @@ def _listener(pair: Pair) -> HopOutcome:
             target.LISTENER,
             target.refused_fault(Pair(pair.evidence, pair.a, refusing, port, pair.passive_faults), fate.address),
         )
-    message = f"Port {pair.port} on {node} refuses connections, although a process listens there."
+    is_known = pair.b is not None and pair.b.node_id in pair.view.nodes
+    is_known = is_known and all(hop.result is HopResult.PASS for hop, _ in outcomes)
+    why = "although a process listens there" if is_known else "and what is behind it could not be inspected"
+    message = f"Port {pair.port} on {node} refuses connections, {why}."
     return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message, "", "", fate.where if fate is not None else "")

@@ -142,6 +142,11 @@ class Pair:
         if fate is None or fate.fault is None:
             return None
         fault = replace(fate.fault, where=self.where(fate.fault.where.node))
+        if fault.cause is FaultCause.VXLAN_BLOCKED and fault.fix:
+            # The rule that keeps this node out usually keeps the others out too.
+            node_id = next((id for id in self.view.nodes if self.view.name(id) == fault.fix_on), "")
+            for_all = open_ports(self.view, "", node_id, f"{self.view.data_port} udp")
+            fault = replace(fault, fix=for_all) if set(fault.fix.split("; ")) <= set(for_all.split("; ")) else fault
         for known in self.passive_faults:
             if known.cause in _ENTRIES and (not fate.certain or fault.cause in _ENTRIES):
                 ends = (self.address, *self.a.addresses.values(), *self._backend_addresses)

@@ -286,6 +286,8 @@ def check_size(pair: Pair) -> HopOutcome:
         fault = replace(rule, cause=FaultCause.MTU, message=message, evidence=(rule.message, *rule.evidence))
         return failed(SIZE, fault, "pings arrive, but a firewall rule matches the length of TCP segments")
     pings = [evidence.ping(one.sender, one.address, one.size) for one in tests]
+    if pings and pings[0] is not None and pings[0].result == "ok" and None in pings:
+        return unknown(SIZE, f"packets of {tests[0].size} bytes arrive; the way back could not be tested")
     if not pings or any(one is None or one.result not in ("ok", "too big") for one in pings):
         return unknown(SIZE, "not tested: no reply to small pings")
     if reported := next((one for one in pings if one is not None and one.mtu), None):

@@ -149,6 +149,10 @@ def check_port(pair: Pair) -> HopOutcome:
         firewall = f"a firewall beyond {pair.node(pair.a)}"
         message = f"{where} refuses connections: nothing listens there, or {firewall} rejects them."
         return pair.fail(PORT, FaultCause.NOT_LISTENING, message)
+    if call.result == "refused" and pair.b is not None and pair.b.id and pair.inside is None:
+        message = f"{pair.b.name} refuses connections to port {pair.port}: nothing listens, or a rule rejects them."
+        why = f"{pair.node(pair.b)} could not be inspected"
+        return pair.fail(PORT, FaultCause.NOT_LISTENING, message, "", "", why, node=pair.node(pair.b))
     if call.result == "refused" or _frozen(pair) or (fate is not None and fate.delivered):
         return unknown(PORT, f"{where}: {call.result}; see 'listener' below", *seen)
     if "reset" in call.result and pair.b is not None and pair.b.id:

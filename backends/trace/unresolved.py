@@ -95,7 +95,7 @@ def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -
     if near is None:
         return f"{start}: nothing on its networks has this name.", "", "", own
     suggestion = _spelling(near, name)
-    hint = f"{suggestion} is {near.owner} on {near.network.name}"
+    hint = f"{suggestion} is {'' if suggestion == near.owner else f'{near.owner} '}on {near.network.name}"
     if near.network.id not in client.addresses:
         return f"{start}. Did you mean {suggestion}?", "", "", f"{hint}, to which {source.name} is not attached", own
     return f"{start}. Did you mean {suggestion}?", "", "", hint
