@@ -128,6 +128,7 @@ def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[N
         yield from _proven(followed, request)
     yield from (stack.not_masqueraded(journey, one) for one in request.transits)
     if leg is not request:
+        yield stack.wrong_reply_source(journey, request.transits[-1], leg.transits[0])
         yield from _proven(followed, leg)
     if leg is request and delivered and reply is not None:
         # Many UDP services never reply, so only a counter shows that there was a reply to drop.

@@ -66,6 +66,22 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
     return None
 
 
+def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> NetworkFault | None:
+    """Returns a fault if the server replies from another address than the one that it was asked at."""
+    source = reply.departure.seen.source if reply.departure is not None and reply.arrival is None else ""
+    if request.arrival is None or source in ("", request.arrival.seen.destination):
+        return None
+    asked = request.arrival.seen.destination
+    message = f"{request.namespace} is asked at {asked}, but replies from {source}: the client discards such replies."
+    hint = "a UDP server that listens on all addresses replies from the first one of the route back"
+    advice = (
+        f"bind the server to {asked}, or use {source}" if journey.plan.protocol == "udp" else "a NAT rule changes it"
+    )
+    return fault_in(
+        request.namespace, FaultCause.NO_ROUTE, message, "", hint * (journey.plan.protocol == "udp"), advice
+    )
+
+
 def not_masqueraded(journey: Journey, transit: Transit) -> NetworkFault | None:
     """Returns a fault if a request left its node with the private address of a bridge network, and got no reply."""
     arrival, departure, source = transit.arrival, transit.departure, transit.packet.source
