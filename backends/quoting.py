@@ -35,6 +35,11 @@ def command_line(start: LiteralString, *arguments: str | int) -> str:
     return " ".join((start, *(quote(str(argument)) for argument in arguments)))
 
 
+def shell_for(command: str) -> str:
+    """Returns the shell that can run ``command``: dash does not know the ``$'…'`` form."""
+    return "bash" if "$'" in command else "sh"
+
+
 def over_ssh(arguments: Iterable[str], command: str) -> str:
     """Returns the command line ``ssh ARGUMENTS COMMAND``.
 

@@ -130,7 +130,7 @@ def _commands(text: str) -> list[str]:
         for before, word in pairs
     )
     parts = re.split(r" (?:;|&&|\|\|?) ", words)
-    return [re.sub(r"^nsenter (?:--net=\S+|-t \S+ -n) (?:sh -ec )?", "", part) for part in parts]
+    return [re.sub(r"^nsenter (?:--net=\S+|-t \S+ -n) (?:(?:ba)?sh -ec )?", "", part) for part in parts]
 
 
 def _node_id(snapshot: Snapshot, name: str) -> str | None:

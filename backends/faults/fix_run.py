@@ -16,7 +16,7 @@ from backends.errors import BackendError
 from backends.faults.fix_plan import ShellFix
 from backends.model import Kind
 from backends.probe.probes import PrivilegeMethod
-from backends.quoting import command_line
+from backends.quoting import command_line, shell_for
 from backends.redaction import redacted_text
 
 #: Seconds that a fix may take. Restarting an engine waits for its containers to stop.
@@ -94,7 +94,7 @@ async def run_fix(changer: Changer, fix: ShellFix, method: PrivilegeMethod) -> F
 
 async def _execute(cluster: Cluster, fix: ShellFix, method: PrivilegeMethod) -> FixResult:
     # The script goes to standard input, so that the user's login shell does not parse it.
-    run = command_line("exec sh -ec", fix.command)
+    run = command_line("exec", shell_for(fix.command), "-ec", fix.command)
     script = f'PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"; export PATH; cd /; {run} </dev/null 2>&1\n'
     output, code, problem, started = b"", None, "", False
     try:

@@ -11,7 +11,9 @@ _FAMILIES = {"iptables": "ip", "ip6tables": "ip6", "ebtables": "bridge", "arptab
 _HOOKS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 _PRIORITIES = {"raw": -300, "mangle": -150, "security": 50}
 _WORD = re.compile(r'"((?>(?:[^"\\]|\\.)*))"|(\S+)')
-_RULE = re.compile(r"(?:\[(\d+):\d+\] )?-A (\S+) ?(.*)")
+_RULE = re.compile(r"(?:\[(\d+):\d+\] )?-A (\S+) ?(.*)", re.DOTALL)
+#: A line of ``iptables-save``. A quoted comment may hold line breaks.
+_LINE = re.compile(r'(?:--comment "(?>(?:[^"\\]|\\.)*)"|[^\n])+', re.DOTALL)
 _CHAIN = re.compile(r":(\S+) (\S+)(?: \[(\d+):)?")
 _EFFECTS = {
     **{
@@ -66,7 +68,7 @@ def parse(program: str, saved: str, ipsets: Mapping[str, str]) -> Iterator[Chain
     """Yields the chains in ``saved``. A chain is complete only when the iterator is exhausted."""
     family, table = _FAMILIES.get(program.partition("-")[0], "ip"), ""
     chains: dict[str, Chain] = {}
-    for line in saved.split("\n"):
+    for line in _LINE.findall(saved):
         if line.startswith("*"):
             table, chains = line[1:], {}
         elif match := _CHAIN.match(line):

@@ -6,6 +6,7 @@ import asyncio
 import secrets
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from itertools import cycle, islice
 
 from backends.follow.journey import FollowPlan, Journey, PathNamespace
 from backends.follow.transits import Leg, Transit, reply_leg, request_leg
@@ -23,6 +24,8 @@ _COUNTER_TIMEOUT = 0.15
 _REQUEST_TIMEOUT, _CAPTURE_TIMEOUT = 3.0, 8.0
 #: Source ports for test packets: above Linux's ephemeral ports, so that no real connection has one.
 _PORTS = range(61024, 65504, MARKS)
+#: Hands them out in turn, so that concurrent captures differ.
+_MARKS = islice(cycle(_PORTS), secrets.randbelow(len(_PORTS)), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +55,7 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
     steps = (*journey.request, *journey.reply, *journey.steps("arp request"))
     namespaces = {plan.client, *(one.namespace for one in steps), *(one.host for one in plan.namespaces)}
     before = await _read_rules(probes, namespaces & journey.captures.keys())
-    await _send(probes, plan, secrets.choice(_PORTS), _COUNTER_TIMEOUT)
+    await _send(probes, plan, next(_MARKS), _COUNTER_TIMEOUT)
     rules = await _read_rules(probes, before)
 
     async def inspect(transit: Transit, is_last: bool) -> Transit:
@@ -97,7 +100,7 @@ def _unwatched(journey: Journey, last: Transit) -> PathNamespace | None:
 
 
 async def _capture(probes: NodeProbePool, plan: FollowPlan) -> Journey | None:
-    mark, captures = secrets.choice(_PORTS), dict[PathNamespace, NamespaceCapture]()
+    mark, captures = next(_MARKS), dict[PathNamespace, NamespaceCapture]()
     started = {space.node_id: asyncio.Event() for space in plan.namespaces}
 
     async def capture(node_id: str) -> None:

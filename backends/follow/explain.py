@@ -367,7 +367,9 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
     ):
         inside = final.namespace if final is not None else space
         checked = unread or "its links, routes and firewall rules let the packet pass"
-        message = f"The {what} to {to} vanish {'in' if inside.at else 'on'} {inside}: {where}."
+        message = (
+            f"The {what} to {to} vanish {'in' if inside.at else 'on'} {inside}{f': {where}' if leg.steps else ''}."
+        )
         return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked)
     node, other = final.namespace.node, _expected_node(followed, last)
     if refusal is not None and refusal.seen.role == "error" and not refusal.seen.outgoing:

@@ -49,7 +49,9 @@ class PathNamespace:
         else:
             enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])}) -n"
         return (
-            f"{enter} sh -ec {quoting.quote(command)}" if "; " in command or " && " in command else f"{enter} {command}"
+            f"{enter} {quoting.shell_for(command)} -ec {quoting.quote(command)}"
+            if "; " in command or " && " in command
+            else f"{enter} {command}"
         )
 
 

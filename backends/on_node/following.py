@@ -4,6 +4,7 @@ The packet is recognized by its mark: its source port, or for a ping its identif
 """
 
 import contextlib
+import random
 import select
 import socket
 import struct
@@ -201,7 +202,8 @@ def send(request: "dict[str, Any]") -> "dict[str, Any]":
     """Sends the test packet with one mark after another, until it fails. Returns the fields of ``SentPacket``."""
     host, protocol, limit = request["destination"], request["protocol"], request["limit"]
     family, result = socket.AF_INET6 if ":" in host else socket.AF_INET, ""
-    for mark in range(request["mark"], request["mark"] + min(request["attempts"] or 1, MARKS)):
+    # A port that conntrack still knows from an earlier test would be replaced by NAT, and the packet lost from sight.
+    for mark in random.sample(range(request["mark"], request["mark"] + MARKS), min(request["attempts"] or 1, MARKS)):
         if protocol == "icmp":
             result = sending.ping([host], request["size"], limit, 1, mark)[0]["result"]
         else:

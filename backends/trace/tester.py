@@ -16,6 +16,7 @@ import msgspec
 from backends.access.names import is_address
 from backends.cluster_api import Cluster
 from backends.doctor.measure import ports_between
+from backends.faults.fault import FaultCause
 from backends.faults.view import NetworkState, read
 from backends.follow.collect import follow
 from backends.follow.explain import explain, large_segments
@@ -206,9 +207,13 @@ class Tester:
             )
 
     async def _follow(self, path: suspects.SuspectPath) -> None:
-        followed = await follow(self._inside, suspects.plan(self._found, path))
-        if followed is not None:
-            self._found.fates[path.sender.name, path.address, path.port] = explain(followed)
+        for _ in range(2):  # a packet that vanishes without a reason may only have been missed
+            followed = await follow(self._inside, suspects.plan(self._found, path))
+            if followed is None:
+                return
+            fate = self._found.fates[path.sender.name, path.address, path.port] = explain(followed)
+            if fate.fault is None or fate.fault.cause is not FaultCause.PACKET_DROPPED:
+                return
 
     async def _read_tracked(self, node: TraceEndpoint) -> None:
         self._found.tracked[node.node_id] = (await self._request(node, TrackedFlows, "tracked", port=self._port)).flows

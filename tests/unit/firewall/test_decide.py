@@ -149,3 +149,20 @@ def test_no_fix_is_built_from_text_that_its_program_would_interpret(rules: Rules
 )
 def test_a_malformed_rule_does_not_hide_the_next(rule: str) -> None:
     assert decide(native(rule, "drop"), VXLAN).outcome in (FirewallOutcome.BLOCKS, FirewallOutcome.MAY_BLOCK)
+
+
+def _decide_input(*rules: str):
+    saved = "\n".join(("*filter", ":INPUT ACCEPT [0:0]", *(f"[0:0] -A INPUT {rule}" for rule in rules), "COMMIT"))
+    packet = FirewallPacket(Traversal.INPUT, "tcp", "10.0.0.2", "10.0.0.1", 61024, 5432, in_interface="eth0")
+    return decide(Rules(iptables={"iptables": saved}), packet)
+
+
+def test_a_line_break_in_a_comment_does_not_hide_its_rule() -> None:
+    decision = _decide_input('-p tcp -m tcp --dport 5432 -m comment --comment "one\ntwo" -j DROP')
+    assert decision.fix == "iptables -D INPUT -p tcp -m tcp --dport 5432 -m comment --comment 'one\ntwo' -j DROP"
+
+
+@pytest.mark.parametrize("allowed", ["-s 10.0.0.9/32", "-i wg0", "-s 10.0.0.9/32 -d 10.0.0.1/32 -p tcp --dport 5432"])
+def test_a_drop_behind_an_allow_list_is_not_deleted(allowed: str) -> None:
+    decision = _decide_input(f"{allowed} -j ACCEPT", "-d 10.0.0.1/32 -p tcp -m tcp --dport 5432 -j DROP")
+    assert decision.fix == "iptables -I INPUT -p tcp -s 10.0.0.2 --dport 5432 -j ACCEPT"

@@ -23,7 +23,7 @@ _ENDPOINT = re.compile(r"(?:\[(?P<six>[^]]*)\]|(?P<name>[^/:]*))(?::(?P<port>\d+
 def parse_endpoint(text: str) -> tuple[str, int, str] | str:
     """Parses ``NAME[:PORT][/PROTOCOL]`` into name, port (0 if absent) and protocol, or returns an error message."""
     text = text.strip()
-    if "@" in text or "?" in text:  # which is not repeated, as it may hold a secret
+    if "@" in text or "?" in text or not text.isprintable():  # which is not repeated, as it may hold a secret
         return "A destination is NAME[:PORT], or a URL that starts with http:// or https://."
     if text.count(":") > 1 and not text.startswith("["):
         return (text, 0, "tcp") if is_address(text) else f"{text} is not a valid NAME:PORT, such as db:5432."
