@@ -196,10 +196,10 @@ class Journey:
     def summary(self) -> tuple[str, ...]:
         """Describes where the packet and its reply were seen, with one line for each visit to a namespace."""
         lines = []
-        for what, leg in (("sent", self.request), ("reply", self.reply)):
+        for what, leg in (("request", self.request), ("reply", self.reply)):
             for space, steps in groupby((one for one in leg if not _is_stray(one)), lambda one: one.namespace):
                 names = dict.fromkeys(f"{one.seen.interface}{' (VXLAN)' if one.seen.tunnel else ''}" for one in steps)
-                lines.append(f"{what}: {space}: {' → '.join(names)}")
+                lines.append(f"{what} seen at {space}: {' → '.join(names)}")
         return tuple(lines)
 
 
