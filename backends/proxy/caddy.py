@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from difflib import get_close_matches
 
 from backends.faults.fault import FaultCause
 from backends.model import Snapshot
@@ -17,6 +18,12 @@ from backends.state.wording import listing
 _NETWORK_LABEL = "caddy_ingress_network"
 _UPSTREAMS = re.compile(r'\{\{-?\s*upstreams((?:\s+"?\w+"?)*)\s*-?\}\}')
 _ADDRESS = re.compile(r"(?:(https?|h2c)://)?([\w.*-]*)(?::([0-9]{1,5}))?(/\S*)?")
+_BAD_PORT = re.compile(r"(?:https?://)?([\w.*-]+):([\w-]+)(?:/\S*)?")
+#: The words with which a template can start: the functions of caddy-docker-proxy, and those of Go.
+_TEMPLATE_WORDS = re.compile(
+    "upstreams|https?|h2c|if|else|end|range|with|define|template|block|break|continue|nil|true|false"
+    "|and|or|not|call|html|js|urlquery|index|slice|len|print|printf|println|eq|ne|lt|le|gt|ge"
+)
 #: Directives whose first argument limits the requests that reach the directives inside them.
 _BLOCKS = ("handle", "handle_path", "route")
 #: Directives that can stand beside ``reverse_proxy`` without changing or refusing a request.
@@ -38,10 +45,14 @@ def caddy_routes(
                 if not owner.is_service:
                     continue
                 problems.append(checks.misplaced(owner, inner, "Caddy reads only the containers of its own node"))
-        forwards = [key for key in labels if _directive(key) == "reverse_proxy"]
+        problems += _template_problems(owner, labels, on_service=on_service)
+        upstreams = {key.rpartition(".")[0]: key for key in labels if _directive(key) == "to"}
+        forwards = [key for key in dict.fromkeys((*labels, *upstreams)) if _directive(key) == "reverse_proxy"]
         for key in forwards:
+            label = upstreams.get(key, key)
             for route in _routes(proxy, owner, labels, key):
-                route = _with_backend(snapshot, route, workloads, key if on_service else "", labels[key], problems)
+                found = [*problems, *route.problems]
+                route = _with_backend(snapshot, route, workloads, label if on_service else "", labels[label], found)
                 listening = listeners.get(route.backend.key.id, {}) if route.backend is not None else {}
                 wrong = checks.wrong_port(route, listening)
                 yield replace(route, problems=(*route.problems, wrong)) if wrong else route
@@ -49,7 +60,23 @@ def caddy_routes(
         for site in [key for key in labels if prefix.fullmatch(key) and key[-1] != "."]:
             if not any(key.startswith(f"{site}.") for key in forwards):
                 for route in _routes(proxy, owner, labels, site):
-                    yield replace(route, upstream=", ".join(route.middlewares), problems=tuple(problems))
+                    yield replace(route, problems=(*problems, *route.problems))
+
+
+def _template_problems(owner: Workload, labels: Mapping[str, str], *, on_service: bool) -> Iterator[RouteProblem]:
+    for key, value in labels.items():
+        for call in re.finditer(r"\{\{-?\s*([A-Za-z]\w*)", value):
+            if not _TEMPLATE_WORDS.fullmatch(call[1]):
+                is_near = on_service and get_close_matches(call[1].lower(), ["upstreams"], 1, 0.8)
+                meant = f"{value[: call.start(1)]}upstreams{value[call.end(1) :]}"
+                message = (
+                    f"The label {key} of {owner.name} calls the template function {call[1]}, which does not exist."
+                )
+                fix = owner.relabel({key: meant}) if is_near else ""
+                yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message, fix)
+        if value.count("{{") > value.count("}}"):
+            message = f"The label {key} of {owner.name} opens a template with {{{{, but does not close it."
+            yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message)
 
 
 def _directive(key: str) -> str:
@@ -69,12 +96,19 @@ def _routes(proxy: ReverseProxy, owner: Workload, labels: Mapping[str, str], key
         if first.startswith(("/", "@")):
             matchers.append(_path(first) if first[0] == "/" else _named(labels, f"{site}.{first}"))
     others = {_directive(".".join(one.split(".")[:2])) for one in labels if one.startswith(f"{site}.")}
-    others |= {_directive(one) for one in labels if one.rpartition(".")[0] == key.rpartition(".")[0]}
+    if key != site:
+        others |= {_directive(one) for one in labels if one.rpartition(".")[0] == key.rpartition(".")[0]}
     middlewares = tuple(sorted(one for one in others if one not in _PASSIVE and not one.startswith("@")))
     for text in labels.get(site, "").replace(",", " ").split():
         if text.startswith("("):
             continue  # a snippet
-        address = _ADDRESS.fullmatch(text)
+        address, with_port = _ADDRESS.fullmatch(text), _BAD_PORT.fullmatch(text)
+        if with_port is not None and (address is None or int(address[3]) > 65535):
+            message = f"The site {text} of {owner.name} is not valid: {with_port[2]} is not a port."
+            invalid = problem(FaultCause.INVALID_LABELS, owner, "invalid site", message)
+            rule = RouterRule("Host", (with_port[1],))
+            yield ProxyRoute(proxy, owner, site, text, rule, 0, ((0, False), (0, True)), problems=(invalid,))
+            continue
         if address is None:
             yield ProxyRoute(proxy, owner, site, text, RouterRule("Unknown", (text,)), 0, ((0, False), (0, True)))
             continue
@@ -124,7 +158,7 @@ def _with_backend(
         address = _ADDRESS.fullmatch("".join(value.split()[-1:]))
         named = next((one for one in workloads if address and one.name == address[2]), None)
         if address is None or named is None:
-            return replace(route, upstream=value, problems=tuple(problems))
+            return replace(route, upstream="" if "{{" in value else value, problems=tuple(problems))
         scheme, port, backend, virtual_ip = address[1] or "http", address[3], named, True
         port_value = f"{value.rstrip().removesuffix(f':{port}')}:PORT"
     shared = proxy.shared_networks(backend)

@@ -18,6 +18,11 @@ def _best(routes: Iterable[ProxyRoute], request: RoutedRequest) -> ProxyRoute | 
     return max(matching, key=lambda one: (one.accepts(request), bool(one.matches(request)), one.priority), default=None)
 
 
+def _is_meant(route: ProxyRoute, request: RoutedRequest) -> bool:
+    """Returns whether a route matches a request, or at least names its host."""
+    return route.rule is None or bool(route.matches(request)) or knows_host([route], request.host)
+
+
 def chosen_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
     """Returns the route that the proxy should use for a request."""
     return _best((one for one in routes if one.accepts(request) and not one.having(RouteEffect.IGNORED)), request)
@@ -26,7 +31,7 @@ def chosen_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyR
 def ignored_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
     """Returns the route that would serve a request if the proxy did not ignore it."""
     chosen = chosen_route(routes, request)
-    ignored = _best((one for one in routes if one.having(RouteEffect.IGNORED)), request)
+    ignored = _best((one for one in routes if one.having(RouteEffect.IGNORED) and _is_meant(one, request)), request)
     if (
         ignored is not None
         and chosen is not None
@@ -48,7 +53,7 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
     noun = "router" if proxy.kind == TRAEFIK else "site"
     message = f"No {noun} of {proxy.name} matches {request.host}{request.path}."
     fault = NetworkFault(FaultCause.NO_ROUTER, message, FaultLocation(target=proxy.name))
-    if route := _best(routes, request):
+    if route := _best((one for one in routes if _is_meant(one, request)), request):
         ways = listing([f"{'HTTPS' if tls else 'HTTP'} on port {port or 'any'}" for port, tls in route.bindings])
         message = (
             f"The {noun} {route.name} on {route.owner.name} matches, but serves only {ways}; "
@@ -59,6 +64,8 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
         return replace(fault, evidence=tuple(f"{one.owner.name} has {one.rule_text}" for one in same_host[:4]))
     by_host = {host: one for one in routes for host, _ in one.places if host}
     evidence = [one.problems[0].fault.message for one in routes if one.rule is None and one.problems][:2]
+    open_rules = [one for one in routes if one.rule is not None and one.matches(request) is None]
+    evidence += [f"the rule of {one.name} could not be evaluated: {one.rule_text}" for one in open_rules[:2]]
     for near in get_close_matches(request.host, by_host, 1, 0.9):
         route = by_host[near]
         evidence.insert(0, f"the nearest is {near}, on {route.owner.name}; the fix adds {request.host} to it")

@@ -168,7 +168,7 @@ class ProxyRoute:
     def matches(self, request: RoutedRequest) -> bool | None:
         """Returns whether the rule matches; ``None`` if that is not known."""
         if self.rule is None:
-            return None if request.host in self.rule_text.lower() else False
+            return None if request.host in self.rule_text.lower().replace("\\", "") else False
         return self.rule.evaluate(request.satisfies)
 
     def accepts(self, request: RoutedRequest) -> bool:
@@ -181,7 +181,10 @@ class ProxyRoute:
 
         def value(matchers: tuple[RouterRule, ...], kind: str) -> str:
             one = next((one for one in matchers if one.name.startswith(kind)), None)
-            return "" if one is None else "~" * one.name.endswith("Regexp") + one.arguments[0]
+            if one is None:
+                return ""
+            text = one.arguments[0]
+            return f"~{text}" if one.name.endswith("Regexp") else text.lower() if kind == "Host" else text
 
         sets = self.rule.alternatives() if self.rule is not None else [()]
-        return list(dict.fromkeys((value(one, "Host").lower(), value(one, "Path")) for one in sets))
+        return list(dict.fromkeys((value(one, "Host"), value(one, "Path")) for one in sets))

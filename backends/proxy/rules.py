@@ -6,10 +6,11 @@ Rules in the syntax of v2 are converted to that of v3, so only one syntax is eva
 from __future__ import annotations
 
 import re
-import warnings
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from urllib.parse import parse_qsl, unquote
+
+from backends.proxy.patterns import search, unsupported
 
 _TOKEN = re.compile(r'\s*(`[^`]*`|"(?:[^"\\]|\\.)*"|&&|\|\||\w+|\S)')
 _MAX_DEPTH = 40
@@ -25,9 +26,6 @@ _V2_NAMES = {name.lower(): name for name in ("Host", "HostRegexp", "Path", "Path
 _V2_NAMES |= {"hostheader": "Host", "headers": "Header", "headersregexp": "HeaderRegexp"}
 #: A variable of v2: ``{name}`` or ``{name:pattern}``.
 _VARIABLE = re.compile(r"\{[A-Za-z_]\w*(?::((?:[^{}]|\{[^{}]*\})+))?\}")
-#: A repeated group that has a repetition or alternative in it. Go matches these in linear time; Python may not finish.
-_NESTED = re.compile(r"\(((?:[^()]|\([^()]*\))*)\)[*+{]")
-_SEPARATED = re.compile(r"(\?:)?(\[[\w-]+\]|\\[wd])[+*]\\\.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,21 +106,21 @@ def combined(operator: str, operands: list[RouterRule]) -> RouterRule:
     return operands[0] if len(operands) == 1 else RouterRule(operator, operands=tuple(operands))
 
 
-def search(pattern: str, text: str) -> bool | None:
-    """Returns whether a regular expression of Go matches; ``None`` if Python cannot safely evaluate it."""
-    repeated = (one for one in _NESTED.findall(pattern) if not _SEPARATED.fullmatch(one))
-    if any(set(one) & set("*+{|?") for one in repeated) or "[[:" in pattern or len(re.findall("[*+]", pattern)) > 5:
-        return None
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            return re.search(pattern, text) is not None
-    except (re.error, RecursionError, OverflowError):
-        return None
-
-
 def parse_rule(text: str, syntax: str) -> RouterRule:
     """Parses a router's rule in the ``syntax`` ``v2`` or ``v3``. Raises ``ValueError`` with the reason."""
-    return _converted(_parse(text), _from_v2 if syntax == "v2" else _checked_v3)
+    return _converted(_converted(_parse(text), _from_v2 if syntax == "v2" else _checked_v3), _checked_pattern)
+
+
+def is_catch_all(text: str) -> bool:
+    """Returns whether a rule, once repaired, takes whole sites whose hosts it does not name."""
+
+    def limits(matcher: RouterRule) -> bool:
+        if matcher.name.startswith("Path"):
+            return RoutedRequest("", "/x").satisfies(matcher) is False
+        return matcher.name == "Host" and "*" not in matcher.arguments[0]
+
+    meant = repaired(text, "v3")
+    return bool(meant) and any(not any(map(limits, one)) for one in parse_rule(meant, "v3").alternatives())
 
 
 def allows(constraints: str, labels: Mapping[str, str]) -> bool | None:
@@ -231,6 +229,13 @@ def _checked(matcher: RouterRule) -> RouterRule:
         raise ValueError(f"the path {first} does not start with /")
     if matcher.name == "Host" and ("/" in first or first.count(":") == 1 or not first.isascii()):
         raise ValueError("Host takes an ASCII name without scheme, port or path")
+    return matcher
+
+
+def _checked_pattern(matcher: RouterRule) -> RouterRule:
+    is_pattern = matcher.name.endswith("Regexp") and (matcher.name != "QueryRegexp" or len(matcher.arguments) > 1)
+    if is_pattern and (construct := unsupported(matcher.arguments[-1])):
+        raise ValueError(f"Go's regular expressions have no {construct}")
     return matcher
 
 

@@ -12,7 +12,8 @@ from backends.faults.fault import FaultCause
 from backends.model import Network, Snapshot
 from backends.proxy import checks
 from backends.proxy.model import Listeners, ProxyRoute, ReverseProxy, RouteEffect, RouteProblem, Workload, problem
-from backends.proxy.rules import RouterRule, allows, parse_rule, repaired, required_labels
+from backends.proxy.patterns import search
+from backends.proxy.rules import RouterRule, allows, is_catch_all, parse_rule, repaired, required_labels
 from backends.proxy.settings import is_true
 from backends.proxy.traefik_labels import TraefikLabels, read_labels, traefik_only
 from backends.quoting import join
@@ -34,7 +35,7 @@ class _LabelSource:
 
     @property
     def name(self) -> str:
-        return _normalized(self.owner.name)
+        return normalized(self.owner.name)
 
     @property
     def services(self) -> dict[str, dict[str, str]]:
@@ -217,13 +218,14 @@ class TraefikRoutes:
         problems = list(source.problems)
         text, rule = self._rule(source, name, options, problems)
         middlewares = _items(options.get("middlewares", ""))
+        is_demoted = len(problems) > len(source.problems) and is_catch_all(text)  # as its fix does
         route = ProxyRoute(
             self._proxy,
             source.owner,
             name,
             text,
             rule,
-            int(value) if re.fullmatch(r"-?[1-9]\d{0,18}", value := options.get("priority", "")) else len(text),
+            _priority(options) or (1 if is_demoted else len(text)),
             self._bindings(source, name, options, problems),
             middlewares=middlewares,
             options=options,
@@ -358,8 +360,24 @@ class TraefikRoutes:
             virtual_ip=self._uses_virtual_ip(target),
         )
         if wrong := checks.wrong_port(route, self._listeners.get(backend.key.id, {})):
-            problems.append(wrong)
+            problems.append(replace(wrong, certain=not self._only_redirects(route)))
         return replace(route, problems=tuple(problems))
+
+    def _only_redirects(self, route: ProxyRoute) -> bool:
+        """Returns whether a middleware seems to redirect all requests, so that the port is only a placeholder."""
+        schemes = {"https" if tls else "http" for _, tls in route.bindings}
+        urls = [f"{scheme}://{host}{path or '/'}" for scheme in schemes for host, path in route.places]
+        for name, _, provider in (one.partition("@") for one in route.middlewares):
+            if provider == "file" and "redirect" in name.lower() and schemes == {"http"}:
+                return True
+            for source in self._defined["middlewares"].get(name, []):
+                options = source.labels.group("middlewares")[name]
+                scheme, pattern = options.get("redirectscheme.scheme"), options.get("redirectregex.regex")
+                if scheme and scheme not in schemes:
+                    return True
+                if pattern and all(search(pattern, url) is not False for url in urls):
+                    return True
+        return False
 
     def _networks(self, source: _LabelSource, problems: list[RouteProblem]) -> tuple[Network, ...]:
         """Returns the networks among which Traefik picks: the selected one if the backend is on it, else all."""
@@ -398,10 +416,26 @@ class TraefikRoutes:
 
 
 def _relabel(source: _LabelSource, router: str, option: str, value: str) -> str:
-    return source.owner.relabel({f"traefik.http.routers.{router}.{option}": value}) if value and source.swarm else ""
+    """Returns the command that corrects an option of a router. A catch-all must not come to outrank other routes."""
+    if not value or not source.swarm:
+        return ""
+    changed = {option: value}
+    options = source.labels.group("routers").get(router, {}) | changed
+    if is_catch_all(options.get("rule", "")):
+        if _priority(options) > 1:
+            return ""
+        if not _priority(options):
+            changed["priority"] = "1"
+    return source.owner.relabel({f"traefik.http.routers.{router}.{key}": one for key, one in changed.items()})
 
 
-def _normalized(name: str) -> str:
+def _priority(options: Mapping[str, str]) -> int:
+    """Returns the priority that a router's labels set; 0 if they set none."""
+    return int(value) if re.fullmatch(r"-?[1-9]\d{0,18}", value := options.get("priority", "")) else 0
+
+
+def normalized(name: str) -> str:
+    """Returns the name of a service or container as Traefik writes it."""
     return "-".join(re.findall(r"[^\W_]+", name))
 
 

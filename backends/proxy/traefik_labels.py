@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from difflib import get_close_matches
@@ -22,7 +23,18 @@ _FIELDS = {
         "server sticky healthcheck passivehealthcheck passhostheader responseforwarding serverstransport strategy"
     ),
     "http.services.*.loadbalancer.server": "port scheme url weight preservepath",
+    "http.middlewares.*.addprefix": "prefix",
+    "http.middlewares.*.stripprefix": "prefixes forceslash",
+    "http.middlewares.*.stripprefixregex": "regex",
+    "http.middlewares.*.replacepath": "path",
+    "http.middlewares.*.replacepathregex": "regex replacement",
+    "http.middlewares.*.redirectregex": "regex replacement permanent",
+    "http.middlewares.*.redirectscheme": "scheme port permanent",
 }
+_NUMERIC = re.compile(
+    r"http\.routers\.[^.]+\.priority|http\.middlewares\.[^.]+\."
+    r"(headers\.(stsseconds|accesscontrolmaxage)|ratelimit\.(average|burst)|retry\.attempts|inflightreq\.amount)"
+)
 _BOOLEANS = ("1", "t", "T", "true", "True", "TRUE", "0", "f", "F", "false", "False", "FALSE")
 
 
@@ -77,6 +89,9 @@ def read_labels(owner: Workload, labels: Mapping[str, str]) -> TraefikLabels:
                 message = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not true or false."
                 fix, value = owner.relabel({key: meant}), meant
                 found.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix))
+        if _NUMERIC.fullmatch(name) and value and not re.fullmatch(r"[+-]?([0-9_]+|0[xob][0-9a-f_]+)", value.lower()):
+            message = f"Traefik ignores {owner.name}: {key} is {value}, not a whole number."
+            found.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message))
         found.values[name] = value
         if len(parts) > 2:
             found.spelling.setdefault(parts[2].lower(), parts[2])

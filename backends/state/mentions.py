@@ -44,6 +44,8 @@ _OTHERS = re.compile(
     "user|username|password|name|db|dbname|database|schema|role|env|environment|mode|type|kind|driver|dialect|engine"
     "|connection|level|tag|version|stack|project|namespace"
 )
+#: Labels that Docker or a reverse proxy reads. The labelled service does not connect to the hosts in them.
+_FOREIGN_LABEL = re.compile(r"com\.docker\.|com\.df\.|traefik\.|caddy(_\d+)?(\.|$)", re.IGNORECASE)
 
 
 def hosts(service: Service) -> Iterator[MentionedHost]:
@@ -56,7 +58,7 @@ def hosts(service: Service) -> Iterator[MentionedHost]:
         if variable != "HOSTNAME":  # the container's own
             yield from _hosts(variable, value)
     texts = [("its command", " ".join((*service.command, *service.args)))]
-    texts += [(name, text) for name, text in service.labels.items() if not name.startswith("com.docker.")]
+    texts += [(name, text) for name, text in service.labels.items() if not _FOREIGN_LABEL.match(name)]
     for where, text in texts:
         yield from (host for host in _hosts(where, text) if host.certain)
 

@@ -311,6 +311,8 @@ class UrlTester:
                         re.sub(r"\x1b\[[\d;]*m|\?\S+", "", one.text)
                         for one in batch.lines
                         if one.source in running and ((one.time or recent) >= recent or "routerName=" in one.text)
+                        # An error about a container's labels is repeated at each poll for as long as it applies.
+                        if (one.time or loaded) >= loaded or not re.search(r'container(=|":|\x1b)', one.text)
                     )
                     found.log += tuple(one[:400] for one in lines if _LOG_ERROR.search(one))
 

@@ -14,9 +14,9 @@ from ipaddress import ip_address
 from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.probe.web import WebResponse
-from backends.proxy.matching import chosen_route, ignored_route, no_route
+from backends.proxy.matching import chosen_route, ignored_route, knows_host, no_route
 from backends.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy, RouteEffect
-from backends.proxy.traefik import refresh_seconds
+from backends.proxy.traefik import normalized, refresh_seconds
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 from backends.trace.path import VIRTUAL
@@ -94,19 +94,23 @@ def _check_route(found: UrlEvidence, response: WebResponse) -> Step:
         if route is None:
             return failed(ROUTE, no_route(proxy, found.routes, found.request))
         invalid = (one.fault for one in route.problems if one.fault.cause is FaultCause.PORT_LABEL and not route.port)
-        if fault := _provider_fault(found, proxy) or next(invalid, None) or _router_fault(found, route):
+        if fault := _provider_fault(found, proxy):
             return failed(ROUTE, fault)
+        is_meant = route.matches(found.request) or knows_host([route], found.url.host)
+        if is_meant and (fault := next(invalid, None) or _logged_fault(found, route)):
+            return failed(ROUTE, fault)
+        if route.matches(found.request) is None:
+            return unknown(ROUTE, _not_evaluated(route), *found.log[-2:])
         why = _stale(found) or ("its static configuration could not be read" if proxy.settings is None else "")
         text = f"the labels of {route.owner.name} match, but {proxy.name} does not have the router {route.name}"
         return unknown(ROUTE, f"{text}; {why}" if why else text, *found.log[-2:])
-    ignored = ignored_route(found.routes, found.request)
-    problem = ignored.having(RouteEffect.IGNORED) if ignored is not None else None
-    if problem is not None and problem.certain and response.status == 404 and route is not None:
-        return failed(ROUTE, problem.fault)  # a more general route took the request
     if route is not None and (dialled is not None or route.matches(found.request)):
         target = f"{route.backend.name}:{route.port or found.backend_port}" if route.backend else route.upstream
+        target = target or listing(route.middlewares) or route.owner.name
         via = [f"middlewares: {listing(route.middlewares)}"] if route.middlewares else []
         return passed(ROUTE, f"{route.name}: {route.rule_text} → {target}", *via)
+    if route is not None:
+        return unknown(ROUTE, _not_evaluated(route))
     if dialled is None:
         return unknown(ROUTE, f"no label of a service is known to match; {_front(found)} may have other routes")
     text = f"{found.backend.name if found.backend is not None else dialled.host}:{dialled.port}"
@@ -115,6 +119,19 @@ def _check_route(found: UrlEvidence, response: WebResponse) -> Step:
     return passed(
         ROUTE, f"{_front(found)} was seen to {'forward it' if dialled.result == 'open' else 'connect'} to {text}"
     )
+
+
+def _not_evaluated(route: ProxyRoute) -> str:
+    return f"the rule of {route.name} on {route.owner.name} could not be evaluated: {route.rule_text}"
+
+
+def _ignored_hint(found: UrlEvidence, response: WebResponse) -> str:
+    """Mentions a broken route that would outrank the one whose backend has no such page."""
+    route = ignored_route(found.routes, found.request) if response.status == 404 else None
+    problem = route.having(RouteEffect.IGNORED) if route is not None else None
+    if route is None or problem is None or not problem.certain:
+        return ""
+    return f"the route {route.name} on {route.owner.name} may be meant to serve this URL. {problem.fault.message}"
 
 
 def _unowned(found: UrlEvidence, target: str) -> Step:
@@ -164,15 +181,22 @@ def _provider_fault(found: UrlEvidence, proxy: ReverseProxy) -> NetworkFault | N
     return fault_of(found, FaultCause.NO_ROUTER, f"{proxy.name} cannot read the swarm's services{why}.", line, fix=fix)
 
 
-def _router_fault(found: UrlEvidence, route: ProxyRoute) -> NetworkFault | None:
-    """Returns the error that Traefik logged about a router, unless its labels may have been corrected since."""
-    about = re.compile(rf'routerName="?([\w-]+-)?{re.escape(route.name)}@')
-    for line in reversed([one for one in found.log if about.search(one)]):
-        match = re.search(r'(?:error|msg)="((?:[^"\\]|\\.)*)"', line)
+def _logged_fault(found: UrlEvidence, route: ProxyRoute) -> NetworkFault | None:
+    """Returns the error that Traefik logged about a router or its service, unless it may have been corrected since."""
+    owner = route.owner.name
+    router = re.compile(rf"routerName\W{{1,3}}([\w-]+-)?{re.escape(route.name)}@")
+    # Traefik appends the ID of the task or container to the name.
+    container = re.compile(rf"\bcontainer\W{{1,3}}({re.escape(owner)}|{normalized(owner)})-[a-z0-9]+(?![\w-])")
+    for line in reversed([one for one in found.log if router.search(one) or container.search(one)]):
+        match = re.search(r'(?:error|msg)(?:=|":)"((?:[^"\\]|\\.)*)"', line)
+        match = match or re.search(r"\bERR (.+?) \w+=", line)
         error = match[1].replace('\\"', "") if match else ""
+        if error and container.search(line):
+            message = f"{route.proxy.name} rejects the labels of {owner}: {error}."
+            return fault_of(found, FaultCause.INVALID_LABELS, message, line)
         is_current = any(name in error.split() for name in (*route.middlewares, route.upstream))
         if error and "certificate" not in error.lower() and (is_current or not _stale(found)):
-            message = f"{route.proxy.name} rejects the router {route.name} on {route.owner.name}: {error}."
+            message = f"{route.proxy.name} rejects the router {route.name} on {owner}: {error}."
             return fault_of(found, FaultCause.INVALID_LABELS, message, line)
     return None
 
@@ -269,7 +293,7 @@ def _check_backend(found: UrlEvidence, response: WebResponse) -> Step:
             return passed(BACKEND, text)
         message = f"{text} itself. The route and the network work."
         hint = f"see {command_line('docker service logs' if found.backend.service else 'docker logs', name)}"
-        return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, message, hint))
+        return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, message, _ignored_hint(found, response), hint))
     if direct is None:
         why = (
             "it got the request; no response was seen"
@@ -287,7 +311,8 @@ def _check_backend(found: UrlEvidence, response: WebResponse) -> Step:
         fix = route.backend.relabel({label.removesuffix("port") + "scheme": "http"}) if label.endswith(".port") else ""
         return failed(BACKEND, fault_of(found, FaultCause.PORT_LABEL, message, text, fix=fix))
     if direct.status >= 400 and direct.status == response.status != 401:
-        return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, f"{text}, as the proxy does."))
+        hint = _ignored_hint(found, response)
+        return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, f"{text}, as the proxy does.", hint))
     if (
         direct.failed == "response"
         and direct.error != "timed out"
@@ -314,7 +339,7 @@ def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
     hint = (
         f"its route has the middlewares {listing(route.middlewares)}" if route is not None and route.middlewares else ""
     )
-    return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}.", hint))
+    return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}.", hint, _ignored_hint(found, response)))
 
 
 def proxy_remarks(found: UrlEvidence) -> Iterator[NetworkFault]:

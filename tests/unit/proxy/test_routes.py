@@ -14,6 +14,7 @@ from backends.proxy.model import ProxyRoute
 from backends.proxy.routes import intended, route_faults, routes_of
 from backends.proxy.rules import RoutedRequest
 from backends.proxy.settings import StaticFiles, proxies
+from backends.state.mentions import hosts
 from tui.locations import Location
 from tui.tables.network.routes import ROUTES
 
@@ -181,3 +182,65 @@ def test_listed_url_uses_the_published_port_that_suits_the_router() -> None:
         "",
         "http://a.test:8080/",
     ]
+
+
+@pytest.mark.parametrize(
+    ("rule", "priority", "added"),
+    [
+        ("HostRegexp(`{host:.+}`)", "", ["rule", "priority"]),
+        ("HostRegexp(`{host:.+}`)", "1", ["rule"]),
+        ("HostRegexp(`{host:.+}`)", "500", []),
+        ("Host(`a`,`b`)", "", ["rule"]),
+    ],
+)
+def test_fix_never_lets_a_catch_all_outrank_other_routes(rule: str, priority: str, added: list[str]) -> None:
+    labels = LABELS | {f"{ROUTER}.rule": rule} | ({f"{ROUTER}.priority": priority} if priority else {})
+    (fault,) = route_faults(routes(PROXY, service("web", labels=labels)))
+    assert [one.partition("=")[0].rpartition(".")[2] for one in shlex.split(fault.fix) if "=" in one] == added
+
+
+def test_labels_of_a_proxy_are_not_dependencies() -> None:
+    labels = {
+        "traefik.http.middlewares.fa.forwardauth.address": "http://authelia:80/",
+        "caddy_16.reverse_proxy": "web:80",
+        "backup.url": "http://store:9000",
+    }
+    assert [one.name for one in hosts(service("app", labels=labels))] == ["store"]
+
+
+@pytest.mark.parametrize(("option", "value"), [("stripprefix.prefix", "/x"), ("headers.stsSeconds", "abc")])
+def test_invalid_middleware_option(option: str, value: str) -> None:
+    labels = LABELS | {f"traefik.http.middlewares.m.{option}": value}
+    assert causes(PROXY, service("web", labels=labels)) == ["invalid-labels"]
+
+
+@pytest.mark.parametrize(
+    ("option", "value", "expected"),
+    [
+        ("redirectscheme.scheme", "https", []),
+        ("redirectregex.regex", "^https?://a.test/(.*)", []),
+        ("redirectregex.regex", "^https?://www.a.test/(.*)", ["port-label"]),
+    ],
+)
+def test_router_that_only_redirects_needs_no_open_port(option: str, value: str, expected: list[str]) -> None:
+    labels = LABELS | {f"{ROUTER}.middlewares": "m", f"traefik.http.middlewares.m.{option}": value}
+    assert causes(PROXY, service("web", labels=labels), ports={8080: True}) == expected
+
+
+@pytest.mark.parametrize(
+    ("site", "upstream"),
+    [("a.test", "{{upstream 80}}"), ("a.test", "{{upstreams 80}"), ("a.test:abc", "{{upstreams 80}}")],
+)
+def test_malformed_caddy_labels(site: str, upstream: str) -> None:
+    assert causes(CADDY, service("web", labels={"caddy": site, "caddy.reverse_proxy": upstream})) == ["invalid-labels"]
+
+
+def test_caddy_upstream_in_to_and_site_that_redirects() -> None:
+    labels = {"caddy": "a.test", "caddy.reverse_proxy.to": "{{upstreams 81}}", "caddy_1": "b", "caddy_1.redir": "/x"}
+    found = routes(CADDY, service("web", labels=labels))
+    assert [(one.port, one.upstream, one.middlewares) for one in found] == [(81, "", ()), (0, "", ("redir",))]
+
+
+def test_host_pattern_keeps_its_case() -> None:
+    (route,) = routes(PROXY, service("web", labels=LABELS | {f"{ROUTER}.rule": r"HostRegexp(`^\D$`) || Host(`A`)"}))
+    assert route.places == [(r"~^\D$", ""), ("a", "")]

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from backends.proxy.rules import RoutedRequest, allows, parse_rule, repaired, search
+from backends.proxy.patterns import search
+from backends.proxy.rules import RoutedRequest, allows, parse_rule, repaired
 
 REQUEST = RoutedRequest("shop.example.com", "/api/42", "page=2")
 
@@ -50,9 +51,22 @@ def test_invalid_rule_is_repaired_if_its_meaning_is_clear(rule: str, meant: str)
     assert repaired(rule, "v3") == meant
 
 
-@pytest.mark.parametrize("pattern", ["^(a+)+$", "^(a|aa)*$", "(", "[[:alpha:]]"])
+@pytest.mark.parametrize("pattern", ["^(a+)+$", "^(a|aa)*$", "(", r"\p{Greek}", "[[:^alpha:]]", "^(?<n>a+)+$"])
 def test_pattern_that_python_cannot_evaluate_safely_is_unknown(pattern: str) -> None:
     assert search(pattern, "a" * 60 + "!") is None
+
+
+@pytest.mark.parametrize(
+    "pattern", [r"^(?<sub>[[:alpha:]]+)\.test$", r"^\pL+\.test\z", r"^[\p{L}-]+\Q.test\E$", r"^[(?=a-z]+\.test$"]
+)
+def test_syntax_of_go_is_translated(pattern: str) -> None:
+    assert [search(pattern, one) for one in ("shop.test", "42.test", "shop.tests")] == [True, False, False]
+
+
+@pytest.mark.parametrize("pattern", ["^/(?!admin)", "(?<=a)b", r"^/(a)\1"])
+def test_pattern_that_go_rejects_is_invalid(pattern: str) -> None:
+    with pytest.raises(ValueError, match="Go's regular expressions"):
+        parse_rule(f"PathRegexp(`{pattern}`)", "v3")
 
 
 def test_constraints() -> None:

@@ -16,7 +16,7 @@ from backends.trace.report import TraceReport
 from backends.trace.url import TracedUrl
 from backends.trace.url.evaluate import report
 from backends.trace.url.evidence import UrlEvidence
-from tests.unit.proxy.test_routes import LABELS, PROXY, service
+from tests.unit.proxy.test_routes import LABELS, PROXY, ROUTER, service
 
 NODE, BALANCER = "192.0.2.1", "192.0.2.99"
 HEALTHY, APART = service("web", labels=LABELS), service("web", "back", labels=LABELS)
@@ -99,3 +99,33 @@ def test_name_that_does_not_resolve_is_never_reached() -> None:
     missing = {"addresses": (), "lookup": LookupResult(name="a.test", result="no such name")}
     assert outcome(traced(HEALTHY, OK, **missing)) == "name-not-found"
     assert outcome(traced(APART, BAD_GATEWAY, **missing)) == "proxy-network"
+
+
+@pytest.mark.parametrize(("rule", "hinted"), [("HostRegexp(`{host:.+}`)", False), ("Host(`a.test`,`b.test`)", True)])
+def test_broken_router_is_not_the_cause_if_a_valid_one_served_the_request(rule: str, hinted: bool) -> None:
+    web = service("web", labels=LABELS | {"traefik.http.routers.old.rule": rule})
+    seen = {"proxy.1": Forwarding(address="10.0.1.5", port=80, status=404)}
+    fault = traced(web, WebResponse(status=404), forwardings=seen).fault
+    assert fault is not None
+    assert (fault.cause.value, fault.fix, "route old" in fault.evidence[0]) == ("http-error", "", hinted)
+
+
+def test_rule_that_cannot_be_evaluated_is_not_a_match() -> None:
+    found = traced(service("web", labels=LABELS | {f"{ROUTER}.rule": "PathRegexp(`^/(a+)+$`)"}), NO_ROUTER)
+    (hop,) = [one for one in found.first.hops if one.name == "route"]
+    assert (outcome(found), "could not be evaluated" in hop.evidence) == ("unknown", True)
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ('ERR error="field not found, node: x" container=web-k3j2 providerName=swarm', "invalid-labels"),
+        ("ERR field not found, node: x container=web-k3j2 providerName=swarm", "invalid-labels"),
+        ('level=error msg="field not found, node: x" container=web-k3j2', "invalid-labels"),
+        ('{"level":"error","container":"web-k3j2","error":"field not found, node: x"}', "invalid-labels"),
+        ('ERR error="field not found, node: x" container=web-api-k3j2', "unknown"),
+    ],
+)
+def test_logged_error_about_the_service_explains_a_missing_router(line: str, expected: str) -> None:
+    assert outcome(traced(HEALTHY, NO_ROUTER, log=(line,))) == expected
+    assert outcome(traced(HEALTHY, OK, log=(line,))) == "reached"

@@ -1,0 +1,71 @@
+"""Evaluates regular expressions in the syntax of Go, which Traefik uses."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Iterator
+
+#: Quoted text, an escape, a class, the start of a special group, or any other character.
+_PART = re.compile(
+    r"\\Q.*?(?:\\E|$)|\\[pP](?:\{[^}]*\}|.)|\\[0-7]{2,3}|\\.|\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]\\])*+\]"
+    r"|\(\?(?:P?<\w+>|<?[=!]|P=|>)|.",
+    re.DOTALL,
+)
+_CLASS_PART = re.compile(r"\[:\^?[a-z]+:\]|\\[pP](?:\{[^}]*\}|.)|\\.")
+#: Named classes, as far as they contain ASCII characters.
+_CLASSES = {
+    **dict.fromkeys(("[:alpha:]", r"\pL", r"\p{L}"), "A-Za-z"),
+    **dict.fromkeys(("[:digit:]", r"\pN", r"\p{N}", r"\p{Nd}"), "0-9"),
+    **dict.fromkeys(("[:lower:]", r"\p{Ll}"), "a-z"),
+    **dict.fromkeys(("[:upper:]", r"\p{Lu}"), "A-Z"),
+    "[:alnum:]": "A-Za-z0-9",
+    "[:xdigit:]": "A-Fa-f0-9",
+    "[:word:]": r"\w",
+    "[:space:]": r"\s",
+}
+#: A repeated group that has a repetition or alternative in it. Go matches these in linear time; Python may not finish.
+_NESTED = re.compile(r"\((?:\?:)?+((?:[^()]|\([^()]*\))*)\)[*+{]")
+_SEPARATED = re.compile(r"(\[[\w-]+\]|\\[wd])[+*]\\\.")
+
+
+def unsupported(pattern: str) -> str:
+    """Names a construct of other dialects that Go rejects; empty if the pattern has none."""
+    for part in _PART.findall(pattern):
+        if part in ("(?=", "(?!", "(?<=", "(?<!"):
+            return f"look-arounds such as {part}…)"
+        if part == "(?P=" or re.fullmatch(r"\\[1-9k]", part):
+            return f"backreferences such as {part}"
+        if part in ("(?>", r"\Z"):
+            return part
+    return ""
+
+
+def search(pattern: str, text: str) -> bool | None:
+    """Returns whether a pattern matches; ``None`` if Python cannot safely evaluate it."""
+    if unsupported(pattern) or (r"\p" in pattern and not text.isascii()):
+        return None
+    try:
+        pattern = "".join(_translated(pattern))
+        repeated = (one for one in _NESTED.findall(pattern) if not _SEPARATED.fullmatch(one))
+        if any(set(one) & set("*+{|?") for one in repeated) or len(re.findall("[*+]", pattern)) > 5:
+            return None
+        with warnings.catch_warnings(action="ignore"):
+            return re.search(pattern, text, re.ASCII) is not None
+    except (re.error, KeyError, RecursionError, OverflowError):
+        return None
+
+
+def _translated(pattern: str) -> Iterator[str]:
+    """Yields the parts of a pattern in Python's syntax. Raises ``KeyError`` for a class that is not known."""
+    for part in _PART.findall(pattern):
+        if part.startswith(r"\Q"):
+            yield re.escape(part[2:].removesuffix(r"\E"))
+        elif part.startswith((r"\p", r"\P")):
+            yield f"[{_CLASSES[part]}]"
+        elif part.startswith("["):
+            yield "[" + _CLASS_PART.sub(lambda one: _CLASSES[one[0]] if len(one[0]) > 2 else one[0], part[1:])
+        elif part.startswith("(?"):
+            yield "(?:"
+        else:
+            yield r"\Z" if part == r"\z" else part
