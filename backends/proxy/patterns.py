@@ -37,7 +37,7 @@ def unsupported(pattern: str) -> str:
         if part == "(?P=" or re.fullmatch(r"\\[1-9k]", part):
             return f"backreferences such as {part}"
         if part in ("(?>", r"\Z"):
-            return part
+            return str(part)
     return ""
 
 

@@ -303,3 +303,24 @@ def test_error_that_traefik_logs_about_the_router_is_the_cause(edge: Lab) -> Non
 
     assert report["message"] == "proxy rejects the router guarded on guarded: middleware auth@file does not exist."
     assert (report["cause"], report["fix"]) == ("invalid-labels", "")
+
+
+@slow
+def test_error_that_traefik_logs_about_a_container_is_the_cause(edge: Lab) -> None:
+    _create(edge, "bad_option", f"{HEALTHY} -l traefik.http.middlewares.h.headers.colour=red")
+    wait_for(lambda: "node: colour" in edge.manager.docker("service", "logs", "proxy"), "Traefik to see it", TIMEOUT)
+
+    report = _run(edge, "trace", "http://bad_option.lab.test/")
+
+    assert report["message"] == "proxy rejects the labels of bad_option: field not found, node: colour."
+
+
+@slow
+def test_broken_catch_all_is_not_blamed_for_the_404_of_a_backend(edge: Lab) -> None:
+    _create(edge, "leftover", HEALTHY.replace("Host(`NAME.lab.test`)", "HostRegexp(`{host:.+}`)"))
+    try:
+        report = _run(edge, "trace", "http://shop.lab.test/nope")
+    finally:
+        edge.manager.docker("service", "rm", "leftover")
+
+    assert (report["cause"], report["fix"]) == ("http-error", ""), report
