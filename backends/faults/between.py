@@ -55,6 +55,18 @@ def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrive
     return decision.fix if is_to_blame(decision, arrived=arrived) else ""
 
 
+def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *ports: str) -> NetworkFault:
+    """Adds to ``fault`` the firewall rule on either node that blocks ``ports`` between them, and its fix."""
+    checks = [(source, target, port) for source, target in ((a, b), (b, a)) for port in ports]
+    for id in (b, a):
+        decision = firewall_decision(view, id, checks)
+        if is_to_blame(decision, arrived=False):
+            name = view.name(id)
+            message, evidence = f"{fault.message} The firewall on {name} blocks it.", decision.evidence(name)
+            return replace(fault, message=message, fix=decision.fix, fix_on=name, evidence=(*evidence, *fault.evidence))
+    return fault if fault.fix else replace(fault, fix_on="")
+
+
 def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, evidence: str) -> NetworkFault:
     """Explains why ESP packets arrive but are not decrypted: one of ``nodes`` lacks esp4, or else the keys.
 

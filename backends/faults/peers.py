@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import compress
 
 from backends import quoting
-from backends.faults.between import open_ports
+from backends.faults.between import blocking_rule
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.view import NetworkState
 from backends.model import Network
@@ -91,17 +91,16 @@ def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Networ
     The symptom is that the node ``node_id`` does not list ``other_id`` as a peer on ``network``.
     """
     name, other = view.name(node_id), view.name(other_id)
-    return NetworkFault(
+    fault = NetworkFault(
         FaultCause.GOSSIP_BLOCKED,
         f"{name} and {other} have lost gossip contact: service discovery between them does not work.",
         FaultLocation("", name, other),
-        open_ports(view, node_id, other_id, GOSSIP_TCP, GOSSIP_UDP),
-        other,
-        (
+        evidence=(
             f"{other} is missing from the peers of {network.name} on {name}",
             "gossip needs port 7946, TCP and UDP, in both directions",
         ),
     )
+    return blocking_rule(view, fault, node_id, other_id, GOSSIP_TCP, GOSSIP_UDP)
 
 
 def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evidence: str) -> NetworkFault:

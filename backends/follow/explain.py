@@ -291,9 +291,10 @@ def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) 
     # On a link that a route leads to directly, the destination itself may be down.
     if choice.is_special and (choice.route.gateway or choice.by_policy or choice.route.to.endswith(("/32", "/128"))):
         return routes.blame_choice(transit, choice, silent)
-    if choice.route.gateway and sender.details.carrier and journey.peer(sender) is None:
+    if choice.route.gateway and sender.details.carrier and not journey.is_node_local(sender):
         message = f"The default gateway of {transit.namespace}, {transit.next_hop}, does not respond."
-        return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", silent)
+        hint = "check the gateway's address; a macvlan or ipvlan network takes it from --gateway"
+        return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", silent, hint)
     if choice.route.gateway and journey.is_node_local(sender):
         return replace(routes.blame_choice(transit, choice, silent), fix=routes.default_route(journey, transit))
     return None

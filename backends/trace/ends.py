@@ -129,6 +129,12 @@ def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> Tra
     return end
 
 
+def last_failed(snapshot: Snapshot, service: Service) -> Task | None:
+    """Returns a service's newest task that has an error, or whose container exited by itself."""
+    tasks = (one for one in relations(snapshot).tasks_of(service.id) if one.error or one.state == "complete")
+    return max(tasks, key=lambda one: one.since or 0, default=None)
+
+
 def _distinct(endpoints: list[TraceEndpoint]) -> tuple[TraceEndpoint, ...]:
     """Makes endpoint names unique by appending the node ID to duplicates.
 

@@ -67,6 +67,8 @@ class Evidence:
     """A firewall rule that stops only a connection's large TCP segments, by the same key."""
     tracked: dict[str, tuple[tuple[str, str, str], ...]] = field(default_factory=dict)
     """``TrackedFlows`` to a published UDP port, by node ID."""
+    failed_health_check: str | None = None
+    """Output of the health check, if the target has no running task and its last one was unhealthy."""
     port_checks: dict[PortCheck, str] = field(default_factory=dict)
     """Results for Swarm's own ports, from ``run_checks``. Only TCP 7946 is tested, unless a name does not resolve."""
     elsewhere: dict[str, bool] = field(default_factory=dict)

@@ -54,8 +54,16 @@ def _name(pair: Pair) -> HopOutcome:
         return passed(NAME, "not needed: reached by IP address")
     if answer is None:
         return unknown(NAME, "the DNS lookup could not be run from the source")
+    plain = pair.evidence.lookups.get((pair.a.name, f"{host}."))
+    by_search = answer.by != "hosts" and answer.full not in ("", host)
+    seen = f"{host}{f' (as {answer.full})' * by_search} → {listing(answer.addresses)}, from {answer.by}"
+    if by_search and plain is not None and plain.addresses and set(plain.addresses).isdisjoint(answer.addresses):
+        message = f"In {pair.a.name}, a search domain turns {host} into {answer.full}, which has another address."
+        hint = f"use {host}. with the final dot, lower ndots, or remove that search domain"
+        fault = pair.fault(FaultCause.FOREIGN_NAME, message, "", "", f"{host}. → {listing(plain.addresses)}", hint)
+        return failed(NAME, fault, seen)
     if answer.addresses:
-        return passed(NAME, f"{host} → {listing(answer.addresses)}, from {answer.by}", ms=answer.ms)
+        return passed(NAME, seen, ms=answer.ms)
     inside = pair.view.containers.get(pair.a.id)
     if inside is not None and not inside.outside and "." in host:
         return unknown(NAME, f"{host}: {answer.result}, since it has no default route")

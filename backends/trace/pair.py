@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from backends.faults.between import blocked_cause, open_ports
+from backends.faults.between import blocked_cause, blocking_rule, open_ports
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.rules import faults
 from backends.faults.view import NetworkState
@@ -174,7 +174,8 @@ class Pair:
         """Describes swarm ports that are blocked between two nodes, with a firewall command that may open them."""
         view = self.view
         fix = open_ports(view, source, target, *ports, arrived=arrived)
-        return self.fault(blocked_cause(ports[0]), message, fix, view.name(target), *evidence)
+        fault = self.fault(blocked_cause(ports[0]), message, fix, view.name(target), *evidence)
+        return blocking_rule(view, fault, source, target, *ports)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
         """Returns a known fault that cuts off ``address``: an overlay interface is down or detached from a bridge."""

@@ -56,14 +56,35 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     if set(direct) != {"open"} and not delivered:
         return unknown(VIRTUAL, f"{address}: {call.result}; its tasks: {listing(sorted(set(direct))) or 'not tested'}")
     node = pair.node(pair.a)
-    if fate is not None and (fault := pair.lost(fate)) is not None and (fate.certain or not fate.ended.is_balancer):
-        return failed(VIRTUAL, fault, f"{address}: {call.result}, while the tasks themselves respond", *fate.seen)
-    if lacking := pair.known_fault(FaultCause.KERNEL_MODULE):
-        return failed(VIRTUAL, lacking, f"{address}: {call.result}, while the tasks themselves respond")
+    seen, fault = f"{address}: {call.result}, while the tasks themselves respond", pair.lost(fate)
+    if exhausted := no_source_port(pair, call, fate):
+        return failed(VIRTUAL, exhausted, seen)
+    if fate is None:
+        message = f"The virtual IP {address} of {pair.target.name} did not respond on {node}, but its tasks did."
+        why = "its packet was not followed, or got through when it was sent again"
+        return pair.fail(VIRTUAL, FaultCause.NO_ANSWER, message, "", "", seen, why, node=node)
+    is_past = fate.ended.at not in ("", pair.a.id) and not fate.ended.is_balancer
+    lacking = next((one for one in pair.known_faults(FaultCause.KERNEL_MODULE) if "ip_vs" in one.message), None)
+    if fault is not None and (fate.certain or is_past or not (lacking or fate.ended.is_balancer)):
+        return failed(VIRTUAL, fault, seen, *fate.seen)
+    if lacking is not None and not is_past:
+        return failed(VIRTUAL, lacking, seen)
     cause = FaultCause.VIP_WITHOUT_TASKS if call.result == "refused" else FaultCause.VIP_FORWARDING
     message = f"The virtual IP {address} of {pair.target.name} does not respond on {node}, but its tasks do."
     fix = command_line("docker service update --endpoint-mode dnsrr", pair.target.name)
     return pair.fail(VIRTUAL, cause, message, fix, "", f"{address}: {call.result}", node=node)
+
+
+def no_source_port(pair: Pair, call: responses.ConnectResult, fate: PacketFate | None) -> NetworkFault | None:
+    """Explains ``EADDRNOTAVAIL``. A followed packet has a port of its own, so it shows whether ports are the reason."""
+    if call.result != "Cannot assign requested address" or fate is not None:
+        return None
+    inside, node = pair.view.containers.get(pair.a.id), pair.node(pair.a)
+    held = sum(one.count for one in (inside.sockets if inside else ()) if one.remote == call.host)
+    message = f"{pair.a.name} has run out of source ports for connections to {call.host}, port {call.port}."
+    fix = in_namespace(pair.a, "sysctl -w net.ipv4.ip_local_port_range='10000 60999'")
+    count = f"it has {plural(held, 'connection')} to that address; it may leak them" if held else ""
+    return pair.fault(FaultCause.KERNEL_SETTING, message, fix, node, call.result, count, node=node)
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:

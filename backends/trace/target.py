@@ -12,10 +12,10 @@ from backends.quoting import command_line
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.state.wording import count_of, listing
-from backends.trace.ends import STARTING_STATES
+from backends.trace.ends import STARTING_STATES, last_failed
 from backends.trace.evidence import LOOPBACK
-from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
-from backends.trace.path import as_loss, unreachable_node_fault
+from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
+from backends.trace.path import as_loss, no_source_port, unreachable_node_fault
 from backends.trace.report import PORT
 
 TASK, LISTENER = "task", "listener"
@@ -28,8 +28,6 @@ _TASK_ERRORS = {
     "overlap": FaultCause.SUBNET_OVERLAP,
     "could not find an available ip": FaultCause.NO_ADDRESSES,
 }
-#: The text of ``EADDRNOTAVAIL``.
-_NO_LOCAL_PORT = "Cannot assign requested address"
 
 
 def check_task(pair: Pair) -> HopOutcome:
@@ -43,6 +41,8 @@ def check_task(pair: Pair) -> HopOutcome:
     waiting = [task for task in tasks if task.state == "starting" and _has_health_check(pair, task)]
     late = [task for task in waiting if pair.view.age(task) > _STARTING]
     if waiting and (pair.b is None or late):
+        if pair.b is None and pair.evidence.failed_health_check is not None:
+            return failed(TASK, not_running(pair, service))
         unhealthy = (late or waiting)[0]
         name, node = index.task_name(unhealthy), pair.view.name(unhealthy.node_id)
         message = f"{name} is running, but its health check has not passed yet: until then it is not in DNS."
@@ -70,7 +70,7 @@ def check_task(pair: Pair) -> HopOutcome:
             return failed(TASK, cut)
         name, node = index.task_name(starting), pair.view.name(starting.node_id)
         age = pair.view.age(starting)
-        if age < _STARTING and any(one.error for one in index.tasks_of(service.id)):
+        if age < _STARTING and last_failed(pair.snapshot, service) is not None:
             return failed(TASK, not_running(pair, service))  # the next attempt of a task that keeps failing
         message = f"{name} has been {starting.state} on {node} for {age:.0f} s and is not running yet."
         fix, hint = "journalctl -u docker --since -5min", "run :doctor to check that node"
@@ -85,19 +85,26 @@ def not_running(pair: Pair, service: Service) -> NetworkFault:
     if not service.replicas and service.mode == "replicated":
         fix = command_line("docker service scale", f"{service.name}=1")
         return pair.fault(FaultCause.NO_RUNNING_TASK, f"{service.name} is scaled to 0 replicas.", fix)
-    newest = max(
-        (one for one in relations(pair.snapshot).tasks_of(service.id) if one.error),
-        key=lambda one: one.since or 0,
-        default=None,
-    )
-    error = newest.error if newest is not None else error
+    newest = last_failed(pair.snapshot, service)
+    if newest is not None and pair.evidence.failed_health_check is not None:
+        return _unhealthy(pair, service, newest)
+    if newest is not None:
+        error = newest.error or f"its last task exited with code {newest.exit_code or 0}"
     node = pair.view.name(newest.node_id) if newest is not None and newest.node_id else ""
     why = f"{error}{f' (on {node})' if node else ''}" if error else reason
     cause = next((cause for text, cause in _TASK_ERRORS.items() if text in error.lower()), FaultCause.NO_RUNNING_TASK)
-    ran = "non-zero exit" in error or not error
+    ran = "exit" in error or not error
     fix = command_line("docker service logs" if ran else "docker service ps --no-trunc", service.name)
     message = f"{service.name} has no running task{f': {why}' if why else ''}."
     return pair.fault(cause, message, fix, "", reason if error else "", node=node)
+
+
+def _unhealthy(pair: Pair, service: Service, task: Task) -> NetworkFault:
+    node, output = pair.view.name(task.node_id), pair.evidence.failed_health_check
+    message = f"{service.name} has no running task: its health check fails on {node}, so Swarm keeps replacing it."
+    fix = command_line("docker inspect -f", "{{json .State.Health}}", task.container_id[:12])
+    details = (f"the check printed: {output}" if output else "", task.error)
+    return pair.fault(FaultCause.NOT_HEALTHY_YET, message, fix, node, *details, node=node)
 
 
 def _has_health_check(pair: Pair, task: Task) -> bool:
@@ -133,10 +140,8 @@ def check_port(pair: Pair) -> HopOutcome:
         return failed(PORT, as_loss(pair, message, fate), f"{where} responds after {call.ms:.0f} ms", *seen)
     if call.result == "open":
         return passed(PORT, f"{protocol} {where} responds", ms=call.ms)
-    if call.result == _NO_LOCAL_PORT and not (fate is not None and fate.certain):
-        message = f"{pair.a.name} has no free source port, or no source address, for a connection to {where}."
-        fix = in_namespace(pair.a, "sysctl -w net.ipv4.ip_local_port_range='32768 60999'") if fate is None else ""
-        return pair.fail(PORT, FaultCause.KERNEL_SETTING, message, fix, pair.node(pair.a), call.result)
+    if exhausted := no_source_port(pair, call, fate):
+        return failed(PORT, exhausted, f"{where}: {call.result}")
     is_silent_udp = (protocol, call.result) == ("UDP", "timed out")
     if fault is not None and not (is_silent_udp and fate is not None and fate.left):
         return failed(PORT, _isolating_network(pair, fault) or fault, f"{where}: {call.result}", *seen)

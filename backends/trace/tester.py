@@ -6,6 +6,7 @@ They run in the network namespaces of the source and the destination.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -14,18 +15,21 @@ from typing import Any, TypeVar
 import msgspec
 
 from backends.access.names import is_address
+from backends.change.spec import as_object, nested
 from backends.cluster_api import Cluster
 from backends.doctor.measure import ports_between
+from backends.errors import BackendError
 from backends.faults.fault import FaultCause
 from backends.faults.view import NetworkState, read
 from backends.follow.collect import follow
 from backends.follow.explain import explain, large_segments
+from backends.model import Task
 from backends.probe import responses
 from backends.probe.packet_responses import TrackedFlows
 from backends.state.relations import relations
 from backends.swarm_ports import GOSSIP_TCP, PortTester, run_checks
 from backends.trace import suspects
-from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint
+from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint, last_failed
 from backends.trace.evidence import (
     LOOPBACK,
     MAX_REPLICAS,
@@ -215,11 +219,27 @@ class Tester:
             if fate.fault is None or fate.fault.cause is not FaultCause.PACKET_DROPPED:
                 return
 
+    async def _read_health(self, task: Task | None) -> None:
+        """Reads why a task ended. One that stops cleanly when Swarm finds it unhealthy gets no error."""
+        if task is None or not task.container_id:
+            return
+        with contextlib.suppress(BackendError, TimeoutError):
+            async with asyncio.timeout(_ENGINE_TIMEOUT):
+                engine = await self._cluster.engine_at(task.node_id)
+                inspected = as_object(await engine.call("GET", f"/containers/{task.container_id}/json"))
+            # A container that has stopped is always "unhealthy", so the last check decides.
+            checks = nested(inspected, "State", "Health", "Log")
+            last = as_object(checks[-1]) if isinstance(checks, list) and checks else {}
+            if last.get("ExitCode") and nested(inspected, "State", "Health", "FailingStreak"):
+                self._found.failed_health_check = " ".join(str(last.get("Output", "")).split())[:200]
+
     async def _read_tracked(self, node: TraceEndpoint) -> None:
         self._found.tracked[node.node_id] = (await self._request(node, TrackedFlows, "tracked", port=self._port)).flows
 
     async def _resolve(self, endpoint: TraceEndpoint) -> None:
         names = names_of(self._found.target)
+        # Without search domains too, which may capture the name.
+        names += [f"{host}." for host in names if self._found.target.host and "." in host and host[-1] != "."]
         if names:
             for named in (await self._request(endpoint, responses.LookupResults, "resolve", names=names)).named:
                 self._found.lookups[endpoint.name, named.name] = named
@@ -303,6 +323,8 @@ class Tester:
         work += [self._retest(), *map(self._follow, suspects.failing_paths(found))]
         if found.protocol == "udp" and found.target.backends:
             work += map(self._read_tracked, self._to)
+        if found.target.service is not None and not (found.target.backends if found.target.is_node else self._to):
+            work.append(self._read_health(last_failed(found.view.snapshot, found.target.service)))
         silent = {name for (name, _), one in found.lookups.items() if one.result not in ("ok", "no such name")}
         for client in [one for one in self._from if one.name in silent][:1]:
             work.append(follow_queries(self._inside, found, client, external=bool(found.target.host)))
