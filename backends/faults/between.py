@@ -62,8 +62,11 @@ def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *port
         decision = firewall_decision(view, id, checks)
         if is_to_blame(decision, arrived=False):
             name = view.name(id)
+            later = ["after the fix, gossip can take a minute to catch up"] * (fault.cause is FaultCause.GOSSIP_BLOCKED)
             message, evidence = f"{fault.message} The firewall on {name} blocks it.", decision.evidence(name)
-            return replace(fault, message=message, fix=decision.fix, fix_on=name, evidence=(*evidence, *fault.evidence))
+            return replace(
+                fault, message=message, fix=decision.fix, fix_on=name, evidence=(*evidence, *fault.evidence, *later)
+            )
     return fault if fault.fix else replace(fault, fix_on="")
 
 

@@ -37,6 +37,10 @@ class PacketFate:
     """True if ``fault`` names the rule, route, link or setting responsible, and not only the place."""
     delivered: bool = False
     """True if the packet passed the server's routes and firewall."""
+    in_balancer: bool = False
+    """True if the request entered a load balancer and did not come out."""
+    only_pings: bool = False
+    """True if the firewall that stopped a ping would let the connection's own packets pass."""
     forwarded: bool = False
     """True if the packet was last in a node that should have forwarded it."""
     left: bool = False
@@ -62,6 +66,8 @@ def explain(followed: FollowedPacket) -> PacketFate:
     fate = PacketFate(where, end.namespace, end.destination, nodes, journey.summary(), unread=_unread(followed))
     final = leg.transits[-1]
     fate = replace(fate, forwarded=final.arrival is not None and not final.is_local and not final.namespace.at)
+    in_balancer = end.namespace.is_balancer and end.arrival is not None and end.departure is None
+    fate = replace(fate, in_balancer=in_balancer, only_pings=_stops_only_pings(followed, leg))
     if (fault := next(filter(None, _culprits(followed, leg, delivered)), None)) is not None:
         further = tuple(one for one in _tunnel_rules(followed, leg) if one.fix_on != fault.fix_on)[:1]
         return replace(fate, fault=replace(fault, evidence=(*fault.evidence, where)), certain=True, further=further)
@@ -107,6 +113,18 @@ def _tunnel_rules(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault]:
                 decision = _decide(followed, link.namespace, packet)
                 if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
                     yield stack.firewall_fault(link.namespace, packet, decision, tunnel=True)
+
+
+def _stops_only_pings(followed: FollowedPacket, leg: Leg) -> bool:
+    plan, reply = followed.journey.plan, followed.reply
+    for last in (leg.transits[-1], *(reply.transits[:1] if reply is not None and not reply.steps else ())):
+        decision = last.decision() if plan.protocol == "icmp" and last.departure is None else None
+        if decision is not None and decision.outcome in (FirewallOutcome.BLOCKS, FirewallOutcome.MAY_BLOCK):
+            ports = (plan.port, 0) if last.packet.is_reply else (0, plan.port)
+            packet = replace(last.packet, protocol="tcp", source_port=ports[0], port=ports[1])
+            own = replace(last, packet=packet, before=None, translated=None).decision()
+            return own is not None and (own.outcome is FirewallOutcome.ACCEPTS or own.rule != decision.rule)
+    return False
 
 
 def _is_overloaded(followed: FollowedPacket) -> bool:

@@ -64,6 +64,7 @@ class FollowPlan:
     """``tcp``, ``udp`` or ``icmp``."""
     destination: str
     port: int = 0
+    """For a ping, the port of the connection that it stands in for."""
     size: int = 84
     namespaces: tuple[PathNamespace, ...] = ()
     servers: Mapping[str, str] = field(default_factory=dict)

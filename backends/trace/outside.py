@@ -228,8 +228,8 @@ def _balancer(pair: Pair) -> HopOutcome:
     )
     fate = pair.fate
     # Its state matters only if the packet got no further, and met no other obstacle.
-    stopped = fate is None or (not fate.certain and (fate.ended.is_balancer or (fate.delivered and not fate.ended.at)))
-    if stopped and pair.connection is not None and (known := pair.known_fault(*causes)):
+    stopped = fate is not None and not fate.certain and (fate.in_balancer or (fate.delivered and not fate.ended.at))
+    if stopped and pair.target.backends and ":" not in pair.address and (known := pair.known_fault(*causes)):
         return failed(BALANCER, known)
     if pair.b is None or not any(node == pair.b.node_id for node, _ in pair.view.balancers):
         return unknown(BALANCER, f"could not be read on {_target_node(pair)}")

@@ -63,9 +63,9 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         message = f"The virtual IP {address} of {pair.target.name} did not respond on {node}, but its tasks did."
         why = "its packet was not followed, or got through when it was sent again"
         return pair.fail(VIRTUAL, FaultCause.NO_ANSWER, message, "", "", seen, why, node=node)
-    is_past = fate.ended.at not in ("", pair.a.id) and not fate.ended.is_balancer
+    is_past = fate.ended.at not in ("", pair.a.id) and not fate.in_balancer
     lacking = next((one for one in pair.known_faults(FaultCause.KERNEL_MODULE) if "ip_vs" in one.message), None)
-    if fault is not None and (fate.certain or is_past or not (lacking or fate.ended.is_balancer)):
+    if fault is not None and (fate.certain or is_past or not (lacking or fate.in_balancer)):
         return failed(VIRTUAL, fault, seen, *fate.seen)
     if lacking is not None and not is_past:
         return failed(VIRTUAL, lacking, seen)
@@ -193,6 +193,9 @@ def check_vxlan(pair: Pair) -> HopOutcome:
     stale = _stale(pair)
     if ping.result == "ok" and stale is not None and (pair.works or pair.fate is None):
         return failed(VXLAN, stale, f"{pair.address} responds, but not reliably")
+    lost_ping = pair.evidence.fates.get((pair.a.name, pair.address, -SMALL))
+    if ping.result == "ok" and lost_ping is not None and lost_ping.only_pings:
+        return passed(VXLAN, f"{pair.address} responds; a firewall rule limits pings only", ms=ping.ms)
     if ping.result == "ok" and ping.lost > ping.sent * _MAX_LOSS and ping.sent > _MIN_SAMPLES:
         return failed(VXLAN, _packet_loss_fault(pair, ping), f"{pair.address}: {ping.lost} of {ping.sent} packets lost")
     if ping.result == "ok":
@@ -325,8 +328,11 @@ def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
         f"MTU problem: {size}-byte packets from {test.sender.name} do not reach {name}, "
         f"but {largest}-byte packets do. Connections open, then hang."
     )
-    found, seen = pair.lost(fate), fate.seen if fate is not None else ()
-    if found is not None and fate is not None and fate.certain:
+    if fate is None or fate.only_pings:
+        why = "a firewall rule stops only pings" if fate is not None else "the loss was not confirmed"
+        return unknown(SIZE, f"a ping of {size} bytes was lost, but {why}")
+    found, seen = pair.lost(fate), fate.seen
+    if found is not None and fate.certain:
         fault = replace(found, cause=FaultCause.MTU, message=message, evidence=(found.message, *found.evidence))
         return failed(SIZE, fault, f"{size} bytes: timed out", *seen)
     if receiver is None and largest < _SMALLEST_MTU:

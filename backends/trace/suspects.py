@@ -97,7 +97,7 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
         next((one for one in spaces if one == client), client),
         "icmp" if path.port < 0 else evidence.protocol,
         path.address,
-        max(path.port, 0),
+        path.port if path.port > 0 else next(iter(evidence.ports), 0),
         -path.port if path.port < 0 else 60,
         tuple(spaces),
         servers,

@@ -22,13 +22,18 @@ from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.verbs import verb_of
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.faults.fix_plan import ShellFix
+from backends.faults.fix_run import FixResult
 from backends.files.writing import Overwrite
 from backends.network_survey import survey
+from backends.probe.probes import PrivilegeMethod
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.app.quitting import LeavePrompt
 from tui.details.reaching import Choices
 from tui.screens.change.file_error import FileErrorDialog
+from tui.screens.change.fix import FixDialog, FixOffer, FixResultDialog
 from tui.screens.change.network_connect import ConnectDialog
 from tui.screens.change.network_in_use import NetworkInUseDialog
 from tui.screens.change.network_prune import PruneDialog
@@ -78,6 +83,8 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
     stub: Any = SimpleNamespace(name="x", rows=(), kind="password", echo=False, fingerprint="", tools=None)
     stub.now = stub
 
+    fault, fix = NetworkFault(FaultCause.FIREWALL, "Blocked."), ShellFix("true", node.id, node.hostname)
+
     def ignore(*_: object) -> None: ...
 
     return [
@@ -102,6 +109,8 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
         lambda: ReplicaPicker(workspace, service.key, (), stub),
         lambda: UnknownHostKeyDialog(workspace.prompts, stub),
         lambda: SecretDialog(workspace.prompts, stub),
+        lambda: FixDialog(FixOffer(workspace, fault, 0.0, lambda: True, ignore), fix, PrivilegeMethod.ROOT, ignore),
+        lambda: FixResultDialog(workspace, FixResult(fix, 0)),
         lambda: HostKeysDialog(workspace, node),
     ]
 
@@ -145,7 +154,7 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
             dialog = factory()
             name = type(dialog).__name__
             # THEN y confirms, where there is something to confirm, and is shown
-            confirms = not isinstance(dialog, HostKeysDialog)
+            confirms = not isinstance(dialog, HostKeysDialog | FixResultDialog)
             assert answers(s, dialog, "y") == ([True] if confirms else []), name
             assert ("y" in dict(dialog.all_keys() if isinstance(dialog, Dialog) else dialog.keys())) == confirms, name
             # AND n, esc and ^c decline

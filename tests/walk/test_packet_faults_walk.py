@@ -8,7 +8,7 @@ import pytest
 
 from tests.lab.fixtures import require_lab
 from tests.lab.relay import slow
-from tests.walk.packet_faults import FAULTS, HEALTHY, M, W
+from tests.walk.packet_faults import DB, FAULTS, HEALTHY, M, W
 from tests.walk.packet_lab import packet_lab
 
 pytestmark = pytest.mark.lab
@@ -48,6 +48,17 @@ def test_fault_is_named_and_its_fix_works(bench, name):
             assert after["verdict"] == "reached", text + json.dumps(after, indent=1, ensure_ascii=False)
     finally:
         bench.run(fault.node, fault.undo, check=False)
+
+
+@slow
+@pytest.mark.parametrize("match", ["-m length --length 500:9000", "-m statistic --mode nth --every 3 --packet 0"])
+def test_a_rule_for_pings_alone_is_no_fault(bench, match):
+    bench.run(W, f"inside db iptables -I INPUT -p icmp {match} -j DROP")
+    try:
+        report = bench.trace(DB)
+    finally:
+        bench.run(W, "inside db iptables -F INPUT")
+    assert report["verdict"] == "reached", report
 
 
 @slow
