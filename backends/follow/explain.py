@@ -95,6 +95,17 @@ def large_segments(followed: FollowedPacket, size: int) -> NetworkFault | None:
     return None
 
 
+def after_handshake(followed: FollowedPacket) -> NetworkFault | None:
+    """Returns the rule that stopped the client's packets after the SYN: the only one on the path whose counter rose."""
+    suspects = []
+    for transit in followed.request.transits:
+        # A reply is the only kind of packet that has the state "established".
+        decision = replace(transit, packet=replace(transit.packet, is_reply=True), translated=None).decision()
+        if decision is not None and decision.packets:
+            suspects.append(_firewall(transit, decision))
+    return suspects[0] if len(suspects) == 1 else None
+
+
 def _tunnel_rules(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault]:
     """Yields the rules of both nodes that block VXLAN between them, in either direction."""
     journey = followed.journey

@@ -208,7 +208,7 @@ def send(request: "dict[str, Any]") -> "dict[str, Any]":
             result = sending.ping([host], request["size"], limit, 1, mark)[0]["result"]
         else:
             kind = socket.SOCK_DGRAM if protocol == "udp" else socket.SOCK_STREAM
-            result = ports.connect_once(family, kind, (host, request["port"]), limit, mark)[0]
+            result = ports.connect_once(family, kind, (host, request["port"]), limit, mark)["result"]
         if result not in ("ok", "open", "Address already in use") or not request["attempts"]:
             return {"mark": mark, "result": result}
     return {"mark": 0, "result": result}

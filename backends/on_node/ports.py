@@ -13,6 +13,8 @@ from backends.on_node.server import in_parallel, reason, serve, write_part
 #: Seconds without a request before exiting.
 SILENCE = 120
 _RESULTS = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "timed out"}
+#: Seconds to wait for the acknowledgement of a FIN, and the TCP states that wait for it.
+_CLOSE_TIMEOUT, _UNACKNOWLEDGED = 1.0, (4, 9, 11)
 _listeners = []  # type: list[socket.socket]
 
 
@@ -30,18 +32,21 @@ def connect(request: "dict[str, Any]") -> "dict[str, Any]":
         except OSError as error:
             return dict(response, result=reason(error))
         for family, _kind, _protocol, _name, address in addresses:
-            started = time.monotonic()
-            result, size = connect_once(family, kind, address, request["limit"])
-            response.update(result=result, size=size, ms=round((time.monotonic() - started) * 1000, 2))
-            if result == "open":
+            response.update(
+                connect_once(family, kind, address, request["limit"], confirm=request.get("confirm", False))
+            )
+            if response["result"] == "open":
                 break
         return response
 
     return {"connected": in_parallel(attempt, request["to"])}
 
 
-def connect_once(family: int, kind: int, address: Any, limit: float, source_port: int = 0) -> "tuple[str, int]":
-    """Returns the result of one connection attempt, and for TCP the size of the largest packets that it would send."""
+def connect_once(
+    family: int, kind: int, address: Any, limit: float, source_port: int = 0, *, confirm: bool = False
+) -> "dict[str, Any]":
+    """Makes one connection attempt. With ``confirm``, checks that a TCP packet after the handshake gets through."""
+    started, response = time.monotonic(), {"result": "open"}  # type: float, dict[str, Any]
     try:
         with socket.socket(family, kind) as sock:
             sock.settimeout(limit)
@@ -52,18 +57,30 @@ def connect_once(family: int, kind: int, address: Any, limit: float, source_port
             if kind == socket.SOCK_DGRAM:
                 sock.send(b"")
                 sock.recv(1)
-                return "open", 0
-            return "open", _packet_size(sock)
+            elif confirm:
+                response["ms"] = round((time.monotonic() - started) * 1000, 2)
+                response.update(size=_packet_size(sock), stalled=_stalls(sock))
     except socket.timeout:
-        return "timed out", 0
+        response["result"] = "timed out"
     except OSError as error:
-        return _RESULTS.get(error.errno or 0) or reason(error), 0
+        response["result"] = _RESULTS.get(error.errno or 0) or reason(error)
+    return dict({"ms": round((time.monotonic() - started) * 1000, 2)}, **response)
+
+
+def _stalls(sock: socket.socket) -> bool:
+    """Closes our side, which takes no data, and returns whether the peer's kernel fails to acknowledge that."""
+    with contextlib.suppress(OSError):  # the peer may have reset it
+        sock.shutdown(socket.SHUT_WR)
+    end = time.monotonic() + _CLOSE_TIMEOUT
+    while sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1)[0] in _UNACKNOWLEDGED:
+        if time.monotonic() > end:
+            return True
+        time.sleep(0.01)
+    return False
 
 
 def _packet_size(sock: socket.socket) -> int:
-    """Returns the negotiated maximum segment size plus headers; 0 if this is not Linux."""
-    if not hasattr(socket, "TCP_INFO"):
-        return 0
+    """Returns the negotiated maximum segment size plus headers."""
     timestamps = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)[5] & 1
     headers = (40 if sock.family == socket.AF_INET else 60) + 12 * timestamps
     return sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) + headers

@@ -163,6 +163,8 @@ class ConnectResult(Value, frozen=True, kw_only=True):
     ms: float = 0.0
     size: int = 0
     """Size of the TCP connection's largest packets, from its maximum segment size; 0 if unknown."""
+    stalled: bool = False
+    """True if the handshake completed, but the next packet was not acknowledged."""
 
 
 class ConnectResults(Value, frozen=True, kw_only=True):

@@ -32,8 +32,8 @@ _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
 )
 #: Round trip time in milliseconds above which a path is reported as slow.
 _SLOW = 100.0
-#: Wrong entries that a connection outlives for as long as the right ones are cached elsewhere.
-_OUTLIVED = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
+#: Faults that need not stop a connection: wrong entries while the right ones are cached, and another replica's health.
+_OUTLIVED = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.NOT_HEALTHY_YET)
 _BETWEEN_NODES = {
     FaultCause.VXLAN_BLOCKED,
     FaultCause.GOSSIP_BLOCKED,

@@ -65,6 +65,8 @@ class Evidence:
     """The tests of full-size packets for each connection, by (name of the source, address)."""
     length_rules: dict[tuple[str, str], NetworkFault] = field(default_factory=dict)
     """A firewall rule that stops only a connection's large TCP segments, by the same key."""
+    stalls: dict[tuple[str, str], NetworkFault] = field(default_factory=dict)
+    """A firewall rule that stops a connection after its handshake, by the same key."""
     tracked: dict[str, tuple[tuple[str, str, str], ...]] = field(default_factory=dict)
     """``TrackedFlows`` to a published UDP port, by node ID."""
     failed_health_check: str | None = None

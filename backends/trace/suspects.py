@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import islice
 
 from backends.faults.view import balancer_of
 from backends.follow.journey import FollowPlan, PathNamespace
-from backends.probe.responses import Rules
+from backends.probe.responses import ConnectResult, Rules
 from backends.state.relations import relations
 from backends.trace.ends import TraceEndpoint
 from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, SizeTest, common, mesh_of
@@ -156,9 +156,17 @@ def length_filtered(evidence: Evidence, containers: Iterable[Rules]) -> list[Sus
     rules = (*containers, *(one.firewall for one in evidence.view.nodes.values()))
     if not any(" length " in text for one in rules for text in (one.nftables, *one.iptables.values())):
         return []
-    calls = ((a, address, port, b) for a, address, b in _connections(evidence) for port in evidence.ports)
-    works = (one for one in calls if (call := evidence.connected.get((one[0].name, *one[1:3]))) and call.size)
-    return [SuspectPath(*one, succeeds=True) for one in islice(works, _MAX_FOLLOWED)]
+    return _opened(evidence, lambda call: call.size > 0)
+
+
+def stalled_paths(evidence: Evidence) -> list[SuspectPath]:
+    return _opened(evidence, lambda call: call.stalled)[:1]
+
+
+def _opened(evidence: Evidence, wanted: Callable[[ConnectResult], bool]) -> list[SuspectPath]:
+    paths = ((a, address, port, b) for a, address, b in _connections(evidence) for port in evidence.ports)
+    chosen = (one for one in paths if (call := evidence.connected.get((one[0].name, *one[1:3]))) and wanted(call))
+    return [SuspectPath(*one, succeeds=True) for one in islice(chosen, _MAX_FOLLOWED)]
 
 
 def lost_size(evidence: Evidence, test: SizeTest) -> int:

@@ -135,6 +135,12 @@ def check_port(pair: Pair) -> HopOutcome:
         return unknown(PORT, "no port given, and none found")
     if call is None:
         return unknown(PORT, "the test could not be run from the source")
+    if call.stalled and not _frozen(pair):
+        message = f"Connections from {pair.a.name} to {where} open, but the packets after the handshake get no reply."
+        hint = "a stateful firewall may see only one direction, or lack a rule for established connections"
+        rule = pair.evidence.stalls.get((pair.a.name, pair.address))
+        stall = replace(rule, message=f"{message} {rule.message}") if rule is not None else None
+        return failed(PORT, stall or pair.fault(FaultCause.NO_ANSWER, message, "", "", hint), f"{where} stalls")
     if call.result == "open" and fault is not None:
         message = f"Some packets from {pair.a.name} to {where} are lost: connections are slow or break."
         return failed(PORT, as_loss(pair, message, fate), f"{where} responds after {call.ms:.0f} ms", *seen)

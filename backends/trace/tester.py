@@ -22,7 +22,7 @@ from backends.errors import BackendError
 from backends.faults.fault import FaultCause
 from backends.faults.view import NetworkState, read
 from backends.follow.collect import follow
-from backends.follow.explain import explain, large_segments
+from backends.follow.explain import after_handshake, explain, large_segments
 from backends.model import Task
 from backends.probe import responses
 from backends.probe.packet_responses import TrackedFlows
@@ -219,6 +219,11 @@ class Tester:
             if fate.fault is None or fate.fault.cause is not FaultCause.PACKET_DROPPED:
                 return
 
+    async def _follow_stalled(self, path: suspects.SuspectPath) -> None:
+        followed = await follow(self._inside, suspects.plan(self._found, path))
+        if followed is not None and (fault := after_handshake(followed)):
+            self._found.stalls[path.sender.name, path.address] = fault
+
     async def _read_health(self, task: Task | None) -> None:
         """Reads why a task ended. One that stops cleanly when Swarm finds it unhealthy gets no error."""
         if task is None or not task.container_id:
@@ -279,6 +284,7 @@ class Tester:
             responses.ConnectResults,
             "connect",
             limit=limit or _CONNECT_TIMEOUTS[protocol],
+            confirm=True,
             to=to,
             protocol=protocol,
         )
@@ -321,6 +327,7 @@ class Tester:
         work = [self._watch_attempts(endpoint, _WATCH_LONG) for endpoint in clients]
         work += [self._read_again(endpoint) for endpoint in self._to if endpoint.id]
         work += [self._retest(), *map(self._follow, suspects.failing_paths(found))]
+        work += map(self._follow_stalled, suspects.stalled_paths(found))
         if found.protocol == "udp" and found.target.backends:
             work += map(self._read_tracked, self._to)
         if found.target.service is not None and not (found.target.backends if found.target.is_node else self._to):

@@ -123,6 +123,14 @@ FAULTS = {
     "client redirect": _rule(
         DB, M, "nat OUTPUT -p tcp --dport 80 -j REDIRECT --to-ports 15001", "firewall", "15001", "inside web iptables"
     ),
+    "no rule for established": _rule(
+        DB,
+        W,
+        "filter INPUT -p tcp -m conntrack --ctstate ESTABLISHED -j DROP",
+        "firewall",
+        "after the handshake",
+        "inside db iptables",
+    ),
     "udp rule": _rule(
         UDP, W, "filter INPUT -p udp --dport 5000 -j DROP", "firewall", "UDP port 5000", "inside db iptables"
     ),
