@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 #: Quoted text, an escape, a class, the start of a special group, or any other character.
 _PART = re.compile(
-    r"\\Q.*?(?:\\E|$)|\\[pP](?:\{[^}]*\}|.)|\\[0-7]{2,3}|\\.|\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]\\])*+\]"
+    r"\\Q.*?(?:\\E|$)|\\[pP](?:\{[^}]*\}|.)|\\[0-7]{2,3}|\\.|\[\^?\]?(?>(?:\[:\^?[a-z]+:\]|\\.|[^\]\\])*)\]"
     r"|\(\?(?:P?<\w+>|<?[=!]|P=|>)|.",
     re.DOTALL,
 )
@@ -25,7 +25,7 @@ _CLASSES = {
     "[:space:]": r"\s",
 }
 #: A repeated group that has a repetition or alternative in it. Go matches these in linear time; Python may not finish.
-_NESTED = re.compile(r"\((?:\?:)?+((?:[^()]|\([^()]*\))*)\)[*+{]")
+_NESTED = re.compile(r"\((?>(?:\?:)?)((?:[^()]|\([^()]*\))*)\)[*+{]")
 _SEPARATED = re.compile(r"(\[[\w-]+\]|\\[wd])[+*]\\\.")
 
 
