@@ -43,6 +43,7 @@ _EFFECTS = (
     (r"ip(?: -6)? (?:route|rule) ", f"Changes the routing, for other connections too. {_UNTIL_REBOOT}"),
     (r"ip(?: -6)? neigh |bridge fdb ", "Changes the kernel's record of where an address is."),
     (r"ip xfrm policy delete ", "Deletes an IPsec policy. The packets that it stopped then pass."),
+    (r"ip address add ", f"Adds an IP address to an interface. {_UNTIL_REBOOT}"),
     (r"ip address del ", "Removes an IP address. Connections that use it break."),
     (r"conntrack -D ", "Deletes connection tracking entries. The next packet of each flow is routed anew."),
     (r"tc ", f"Changes an interface's traffic control. {_UNTIL_REBOOT}"),

@@ -100,6 +100,8 @@ def is_narrow(chain: Chain, rule: FirewallRule) -> bool:
         return False  # the rich rule behind it cannot be told from the kernel's rule
     if not rule.text or rule.from_map or any(match.negated or match.from_set for match in places):
         return False
+    if not {"connlimit", "hashlimit", "recent"}.isdisjoint(rule.values(OPAQUE)):
+        return False  # a limit protects the server
     if chain.family in ("bridge", "netdev", "arp") and not any(one.effect is RuleEffect.ACCEPT for one in chain.rules):
         return True
     ports = [value for key in ("dport", "sport", "port", "original_dport") for value in rule.values(key)]

@@ -55,7 +55,7 @@ def explain(followed: FollowedPacket) -> PacketFate:
     journey, request, reply = followed.journey, followed.request, followed.reply
     delivered = request.transits[-1].is_local and request.transits[-1].departure is None
     leg = reply if reply is not None and journey.reply else request
-    last = next((one for one in reversed(leg.steps) if one.link.details.master or not one.seen.foreign), None)
+    last = next((one for one in reversed(leg.steps) if not one.is_stray), None)
     where = (
         f"{'its reply was ' if leg is reply else ''}last seen {last}"
         if last
@@ -79,6 +79,8 @@ def explain(followed: FollowedPacket) -> PacketFate:
         watched = {address for space in journey.captures for address in journey.addresses(space)}
         is_intercepted = end.destination in journey.plan.servers and end.destination in watched
         return replace(fate, fault=_place(followed, leg, where, fate.unread)) if is_intercepted else fate
+    if delivered and reply is not None and (state := reply.transits[0].routing) is not None and state.next_mac == "":
+        leg = reply  # it waits for ARP
     fault = _place(followed, leg, where, fate.unread)
     left = fault.cause is FaultCause.NO_ANSWER and (leg.tunnel or leg.transits)[-1].departure is not None
     return replace(fate, fault=fault, left=left)
@@ -145,7 +147,8 @@ def _is_overloaded(followed: FollowedPacket) -> bool:
 def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[NetworkFault | None]:
     """Yields the suspects in the order of their strength; ``None`` for each that is ruled out."""
     journey, request, reply = followed.journey, followed.request, followed.reply
-    yield from (stack.bad_translation(journey, one) for one in request.transits)
+    # A rule that drops a misdirected packet is not the cause, so NAT comes first, and routes before the firewall.
+    yield from (stack.bad_translation(journey, one) for one in (*request.transits, *leg.tunnel))
     if leg is request and delivered and journey.refusal is not None:
         # The server refused it, or a rule did in its place. Nothing that drops packets can be at fault.
         decision = request.transits[-1].decision()
@@ -158,6 +161,7 @@ def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[N
     yield from (stack.not_masqueraded(journey, one) for one in request.transits)
     if leg is not request:
         yield stack.wrong_reply_source(journey, request.transits[-1], leg.transits[0])
+        yield routes.diverted_reply(request, leg)
         yield from _proven(followed, leg)
     if leg is request and delivered and reply is not None:
         # Many UDP services never reply, so only a counter shows that there was a reply to drop.
@@ -197,6 +201,7 @@ def _in_stack(followed: FollowedPacket, transit: Transit) -> Iterator[NetworkFau
         yield from links.broken(journey, down, 0)
     yield routes.unroutable(journey, transit)
     yield routes.overlap(journey, transit)
+    yield routes.lost_bridge_route(journey, transit)
     decision = transit.decision()
     if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:
         yield routes.misrouted(journey, transit)
@@ -282,7 +287,8 @@ def _bridge_passes(
     for step in tail:
         ports = [one for one in segment if one.namespace == step.namespace and one.details.master and one != step.link]
         left = any(one.link in ports and one.seen.outgoing for one in tail)
-        if step.link.details.master and not step.seen.outgoing and not step.seen.tunnel and not left:
+        is_parent = step.seen.foreign and step.link in segment[1:-1]  # of a macvlan interface; it has ingress hooks
+        if (step.link.details.master or is_parent) and not step.seen.outgoing and not step.seen.tunnel and not left:
             yield step, bridged(followed.journey, step, next(iter(ports), None))
 
 
@@ -396,11 +402,11 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
         or final.link.details.master
     ):
         inside = final.namespace if final is not None else space
-        checked = unread or "its links, routes and firewall rules let the packet pass"
+        checked = unread or "no rule, route or link that was read there explains it"
         message = (
             f"The {what} to {to} vanish {'in' if inside.at else 'on'} {inside}{f': {where}' if leg.steps else ''}."
         )
-        return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked)
+        return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked, route if inside == space else "")
     node, other = final.namespace.node, _expected_node(followed, last)
     if refusal is not None and refusal.seen.role == "error" and not refusal.seen.outgoing:
         report = f"{refusal.seen.source} reports that {to} cannot be reached: {followed.journey.result}"

@@ -100,6 +100,11 @@ class PathStep(NamedTuple):
     def namespace(self) -> PathNamespace:
         return self.link.namespace
 
+    @property
+    def is_stray(self) -> bool:
+        """True if a bridge flooded the frame to a container that it is not meant for."""
+        return self.seen.foreign and not self.link.details.master and bool(self.namespace.at)
+
     def __str__(self) -> str:
         return f"{'leaving' if self.seen.outgoing else 'entering'} {self.link}"
 
@@ -198,15 +203,10 @@ class Journey:
         """Describes where the packet and its reply were seen, with one line for each visit to a namespace."""
         lines = []
         for what, leg in (("request", self.request), ("reply", self.reply)):
-            for space, steps in groupby((one for one in leg if not _is_stray(one)), lambda one: one.namespace):
+            for space, steps in groupby((one for one in leg if not one.is_stray), lambda one: one.namespace):
                 names = dict.fromkeys(f"{one.seen.interface}{' (VXLAN)' if one.seen.tunnel else ''}" for one in steps)
                 lines.append(f"{what} seen at {space}: {' → '.join(names)}")
         return tuple(lines)
-
-
-def _is_stray(step: PathStep) -> bool:
-    """Returns whether a bridge flooded the frame to a namespace that it is not meant for."""
-    return step.seen.foreign and not step.link.details.master and bool(step.namespace.at)
 
 
 def _in_order(steps: Iterable[PathStep], node_id: str) -> tuple[PathStep, ...]:

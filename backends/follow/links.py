@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.follow.journey import Journey, PathLink, PathStep
-from backends.follow.routes import fault_in, setting_name, sysctl, within
+from backends.follow.routes import choice_of, fault_in, setting_name, sysctl, within
 from backends.follow.transits import Transit
 from backends.quoting import command_line
 
@@ -132,7 +132,13 @@ def xdp(links: Iterable[PathLink]) -> NetworkFault | None:
 def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFault | None:
     """Returns a fault if the sender's neighbour entry for the next hop is not the MAC address of its owner."""
     cached, address = transit.routing.next_mac if transit.routing is not None else None, transit.next_hop
-    for link in (sender, owner):
+    if sender.details.mac == owner.details.mac and sender.details.kind in ("veth", "macvlan"):
+        message = f"{sender} and {owner} have the same MAC address, {owner.details.mac}."
+        return fault_in(
+            owner.namespace, FaultCause.DUPLICATE_ADDRESS, message, "", "check mac_address in their settings"
+        )
+    # Tunnels never use ARP.
+    for link in (sender, owner) if (choice := choice_of(transit)) is not None and not choice.is_special else ():
         if (
             not link.details.arp
             and link.details.kind in ("", "veth", "bridge", "macvlan")

@@ -8,7 +8,7 @@ from ipaddress import ip_address, ip_interface, ip_network
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.firewall.packet import FirewallPacket
 from backends.follow.journey import Journey, PathNamespace
-from backends.follow.transits import Transit
+from backends.follow.transits import Leg, Transit
 from backends.probe.packet_responses import PolicyRule, RoutingState, TableRoute
 from backends.quoting import command_line, join
 
@@ -151,6 +151,15 @@ def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
     lookup = f"{command_line('ip route get', transit.destination)}: {state.route.problem}"
     if choice.rejects and choice.is_special:
         return blame_choice(transit, choice, lookup)
+    settings = journey.captures[space].settings
+    uplinks = (one for one in journey.links if one.namespace == space and one.details.name != "lo")
+    names = [
+        f"ipv6/conf/{one.details.name}/disable_ipv6" for one in uplinks if not journey.is_node_local(one) or space.at
+    ]
+    off = next((name for name in ("ipv6/conf/all/disable_ipv6", *names) if settings.get(name)), "")
+    if choice.route is None and ":" in transit.destination and off:
+        message = f"{space} has no route to {transit.destination}, and IPv6 is switched off: {setting_name(off)} is 1."
+        return fault_in(space, FaultCause.KERNEL_SETTING, message, "", lookup)
     if choice.route is None:
         message = f"{space} has no route to {transit.destination}, and no default route."
         return replace(fault_in(space, FaultCause.NO_ROUTE, message, "", lookup), fix=default_route(journey, transit))
@@ -236,6 +245,49 @@ def misrouted(journey: Journey, transit: Transit) -> NetworkFault | None:
     if link.details.kind == "dummy" or not link.details.carrier:
         return blame_choice(transit, choice, f"{route.interface} leads nowhere")
     return None
+
+
+def lost_bridge_route(journey: Journey, transit: Transit) -> NetworkFault | None:
+    """Returns a fault if a node routes packets for one of its own containers away from that container's bridge."""
+    space, to, state = transit.namespace, transit.destination, transit.routing
+    owner = next(
+        (one for one in journey.links if one.namespace.node_id == space.node_id and one.details.has_address(to)), None
+    )
+    bridge = journey.bridge(journey.peer(owner)) if owner is not None else None
+    if owner is None or bridge is None or bridge.namespace != space or state is None or state.route.local:
+        return None
+    if state.route.interface == bridge.details.name or (
+        (choice := choice_of(transit)) is not None and choice.is_special
+    ):
+        return None
+    subnet = ip_interface(next(text for text in owner.details.addresses if text.partition("/")[0] == to)).network
+    name, has_address = bridge.details.name, any(within(to, text) for text in bridge.details.addresses)
+    message = (
+        f"{bridge} has lost its {'route to' if has_address else 'address in'} {subnet}: "
+        f"{transit.what} for {owner.namespace.label} are routed via {state.route.interface} instead."
+    )
+    fix = command_line("ip address add", f"{subnet[1]}/{subnet.prefixlen}", "dev", name)
+    fix = command_line("ip route add", str(subnet), "dev", name) if has_address else fix
+    hint = "a network manager may have reset the bridge"
+    return fault_in(space, FaultCause.NO_ROUTE, message, fix, hint)
+
+
+def diverted_reply(request: Leg, reply: Leg) -> NetworkFault | None:
+    """Returns a fault if a special route sends the reply out of another interface than the request came in on."""
+    last = reply.transits[-1]
+    came = next((one.packet.in_interface for one in request.transits if one.namespace == last.namespace), "")
+    choice = choice_of(last)
+    if choice is None or not choice.is_special or last.departure is None or came in ("", last.departure.seen.interface):
+        return None
+    if last.routing is None or reply.tunnel:
+        return None
+    usual = next((one for one in last.routing.routes if one.interface == came and within(choice.address, one.to)), None)
+    fault = blame_choice(last, choice, f"the request came in on {came}")
+    if usual is None or choice.by_policy or (choice.route is not None and choice.route.to.endswith(("/32", "/128"))):
+        return fault
+    # A wide route serves other traffic, such as a VPN's.
+    via = ("via", usual.gateway) if usual.gateway else ()
+    return replace(fault, fix=last.namespace.command(command_line("ip route add", choice.address, *via, "dev", came)))
 
 
 def overlap(journey: Journey, transit: Transit) -> NetworkFault | None:

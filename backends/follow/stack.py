@@ -48,12 +48,16 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
     if transit.translated is not None:
         address, port = transit.translated
         relays = {one for other in journey.captures if other.is_balancer for one in journey.addresses(other)}
-        is_expected = address in {packet.destination, *plan.servers, *relays} and port in {packet.port, *plan.ports}
+        change = f"{'VXLAN ' * transit.is_tunnel}port {packet.port} of {packet.destination} to port {port} of {address}"
+        is_expected = (
+            not transit.is_tunnel
+            and address in {packet.destination, *plan.servers, *relays}
+            and port in {packet.port, *plan.ports}
+        )
         # Docker's own rule is right as long as a container has the address.
         is_alive = address in plan.held.get(space.node_id, ()) or bool(space.at)
-        is_its_doing = decision is not None and decision.rewritten is not None
+        is_its_doing = decision is not None and decision.rewritten not in (None, (packet.destination, packet.port))
         if not is_expected and is_its_doing and rule is not None and not (rule.owner == "Docker" and is_alive):
-            change = f"port {packet.port} of {packet.destination} to port {port} of {address}"
             message = f"A NAT rule {'in' if space.at else 'on'} {space} redirects {change}."
             cause = FaultCause.STALE_PORT_RULE if rule.owner == "Docker" else FaultCause.FIREWALL
             return fault_in(space, cause, message, fix, text, rule.note)

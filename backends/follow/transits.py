@@ -192,5 +192,5 @@ def bridged(journey: Journey, port: PathStep, out_port: PathLink | None) -> Fire
         in_port=port.link.details.name,
         out_port=out_port.details.name if out_port is not None else "",
         local_addresses=journey.addresses(port.namespace),
-        bridge_netfilter=bool(calls),
+        bridge_netfilter=bool(calls) and bridge is not None,
     )

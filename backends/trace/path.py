@@ -334,6 +334,8 @@ def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
     found, seen = pair.lost(fate), fate.seen
     if found is not None and fate.certain:
         fault = replace(found, cause=FaultCause.MTU, message=message, evidence=(found.message, *found.evidence))
+        if found.cause not in (FaultCause.MTU, FaultCause.FIREWALL, FaultCause.VXLAN_BLOCKED):
+            fault = replace(found, message=f"Packets of {size} bytes are lost, but small ones arrive. {found.message}")
         return failed(SIZE, fault, f"{size} bytes: timed out", *seen)
     if receiver is None and largest < _SMALLEST_MTU:
         return unknown(SIZE, f"{name} does not respond to pings of over {largest} bytes, as some hosts do not")

@@ -178,6 +178,24 @@ FAULTS = {
         "neighbour",
     ),
     # Published ports
+    "vxlan redirected": _rule(DB, W, "nat PREROUTING -p udp --dport 4000:5000 -j DNAT --to $OUT", "firewall", "VXLAN"),
+    "reply into a tunnel": PacketFault(
+        HOST,
+        M,
+        "inside cache ip link add tun0 up arp off type veth peer name tun1; inside cache ip link set tun1 up; "
+        "inside cache ip route add 128.0.0.0/1 dev tun0",
+        "inside cache ip link del tun0; inside cache ip route del $W",
+        "no-route",
+        "128.0.0.0/1",
+    ),
+    "bridge route lost": PacketFault(
+        OUTSIDE,
+        M,
+        "ip route del 172.30.0.0/24",
+        "ip route add 172.30.0.0/24 dev br-$(docker network inspect -f '{{.Id}}' local | cut -c-12)",
+        "no-route",
+        "lost its route",
+    ),
     "mesh forward": _rule(MESH, M, "mangle FORWARD -p tcp --dport 8080 -j DROP", "firewall", "FORWARD"),
     "mesh vxlan": _rule(MESH, W, f"filter INPUT {_VXLAN}", "vxlan-blocked"),
     "mesh large responses": _rule(

@@ -42,6 +42,7 @@ _CLIENT_CAUSES = frozenset(
         FaultCause.IDLE_TIMEOUT,
     }
 )
+_LOGGED_ERROR = r'(?:error|msg)(?:=|":)"((?:[^"\\]|\\.)*)"'
 _SOCKET = "/var/run/docker.sock"
 
 
@@ -188,7 +189,7 @@ def _logged_fault(found: UrlEvidence, route: ProxyRoute) -> NetworkFault | None:
     # Traefik appends the ID of the task or container to the name.
     container = re.compile(rf"\bcontainer\W{{1,3}}({re.escape(owner)}|{normalized(owner)})-[a-z0-9]+(?![\w-])")
     for line in reversed([one for one in found.log if router.search(one) or container.search(one)]):
-        match = re.search(r'(?:error|msg)(?:=|":)"((?:[^"\\]|\\.)*)"', line)
+        match = re.search(_LOGGED_ERROR, line)
         match = match or re.search(r"\bERR (.+?) \w+=", line)
         error = match[1].replace('\\"', "") if match else ""
         if error and container.search(line):
@@ -333,6 +334,8 @@ def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
         return unknown(RESPONSE, f"{text}, its own response for requests without a route" if response.status else text)
     if http.is_served(response):
         return passed(RESPONSE, text, ms=response.ms)
+    if fault := _middleware_fault(found, response):
+        return failed(RESPONSE, fault)
     if response.failed or response.status in (502, 503, 504) or (found.proxy and _is_gateway_error(found, response)):
         return unknown(RESPONSE, "; ".join(filter(None, (text, _stale(found)))), *found.log[-2:])
     route = found.route
@@ -340,6 +343,20 @@ def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
         f"its route has the middlewares {listing(route.middlewares)}" if route is not None and route.middlewares else ""
     )
     return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}.", hint, _ignored_hint(found, response)))
+
+
+def _middleware_fault(found: UrlEvidence, response: WebResponse) -> NetworkFault | None:
+    """Returns the error that Traefik logged for one of the route's middlewares, if the request got no further."""
+    route = found.route
+    if route is None or response.status != 500 or found.forwarding.address:
+        return None
+    for line in reversed(found.log):
+        name, error = re.search(r"middlewareName\W{1,3}([\w.-]+)", line), re.search(_LOGGED_ERROR, line)
+        if name and error and name[1] in (one.partition("@")[0] for one in route.middlewares):
+            text = error[1].replace('\\"', "")
+            message = f"{route.proxy.name} responds with 500, because its middleware {name[1]} fails: {text}."
+            return fault_of(found, FaultCause.HTTP_ERROR, message, line)
+    return None
 
 
 def proxy_remarks(found: UrlEvidence) -> Iterator[NetworkFault]:
