@@ -53,7 +53,9 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
         journey = await _capture(probes, plan) or journey
         request = request_leg(journey)
     steps = (*journey.request, *journey.reply, *journey.steps("arp request"))
-    namespaces = {plan.client, *(one.namespace for one in steps), *(one.host for one in plan.namespaces)}
+    # ARP is repeated only once a second, so the capture may have missed it.
+    servers = (one for one in journey.captures if request.transits[-1].destination in journey.addresses(one))
+    namespaces = {plan.client, *servers, *(one.namespace for one in steps), *(one.host for one in plan.namespaces)}
     before = await _read_rules(probes, namespaces & journey.captures.keys())
     await _send(probes, plan, next(_MARKS), _COUNTER_TIMEOUT)
     rules = await _read_rules(probes, before)

@@ -262,7 +262,7 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
     if unresolved:
         asked = [one for one in journey.steps("arp request") if one.seen.destination == transit.next_hop]
         tail = sorted((one for one in asked if one.link in segment), key=lambda one: segment.index(one.link))
-        if owner is not None and any(one.link == owner for one in tail):
+        if owner is not None and ":" not in transit.next_hop:
             yield links.arp_ignored(journey, owner)
         yield from _arp_filters(followed, transit, sender, owner)
     if tail or unresolved:

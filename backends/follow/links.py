@@ -132,7 +132,7 @@ def xdp(links: Iterable[PathLink]) -> NetworkFault | None:
 def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFault | None:
     """Returns a fault if the sender's neighbour entry for the next hop is not the MAC address of its owner."""
     cached, address = transit.routing.next_mac if transit.routing is not None else None, transit.next_hop
-    if sender.details.mac == owner.details.mac and sender.details.kind in ("veth", "macvlan"):
+    if sender.details.mac == owner.details.mac != "" and sender.details.kind in ("veth", "macvlan"):
         message = f"{sender} and {owner} have the same MAC address, {owner.details.mac}."
         return fault_in(
             owner.namespace, FaultCause.DUPLICATE_ADDRESS, message, "", "check mac_address in their settings"

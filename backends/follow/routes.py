@@ -156,9 +156,9 @@ def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
     names = [
         f"ipv6/conf/{one.details.name}/disable_ipv6" for one in uplinks if not journey.is_node_local(one) or space.at
     ]
-    off = next((name for name in ("ipv6/conf/all/disable_ipv6", *names) if settings.get(name)), "")
-    if choice.route is None and ":" in transit.destination and off:
-        message = f"{space} has no route to {transit.destination}, and IPv6 is switched off: {setting_name(off)} is 1."
+    disabled = next((name for name in ("ipv6/conf/all/disable_ipv6", *names) if settings.get(name)), "")
+    if choice.route is None and ":" in transit.destination and disabled:
+        message = f"{space} has no route to {transit.destination}, and IPv6 is off: {setting_name(disabled)} is 1."
         return fault_in(space, FaultCause.KERNEL_SETTING, message, "", lookup)
     if choice.route is None:
         message = f"{space} has no route to {transit.destination}, and no default route."

@@ -214,6 +214,7 @@ class Tester:
         for _ in range(2):  # a packet that vanishes without a reason may only have been missed
             followed = await follow(self._inside, suspects.plan(self._found, path))
             if followed is None:
+                self._found.fates.pop((path.sender.name, path.address, path.port), None)
                 return
             fate = self._found.fates[path.sender.name, path.address, path.port] = explain(followed)
             if fate.fault is None or fate.fault.cause is not FaultCause.PACKET_DROPPED:

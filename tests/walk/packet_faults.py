@@ -154,7 +154,7 @@ FAULTS = {
     "arp ignored": _setting(
         CACHE,
         M,
-        "inside app ip neigh flush all; inside cache sysctl -w net.ipv4.conf.all.arp_ignore=",
+        "inside app ip neigh flush all; inside cache ip neigh flush all; inside cache sysctl -w net.ipv4.conf.all.arp_ignore=",
         8,
         0,
         "kernel-setting",
