@@ -262,9 +262,9 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
     if unresolved:
         asked = [one for one in journey.steps("arp request") if one.seen.destination == transit.next_hop]
         tail = sorted((one for one in asked if one.link in segment), key=lambda one: segment.index(one.link))
-        if owner is not None and ":" not in transit.next_hop:
-            yield links.arp_ignored(journey, owner)
         yield from _arp_filters(followed, transit, sender, owner)
+        if owner is not None:
+            yield links.unanswered(journey, transit.next_hop, owner)
     if tail or unresolved:
         yield links.traffic_control(journey, *_at_last_sighting(tail, segment), counted=True)
     if unresolved and owner is not None and any(one.link == owner for one in tail):  # the ARP reply is what is lost
@@ -394,7 +394,8 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
             if ends[0].details.kind == "macvlan"
             else ""
         )
-        return NetworkFault(FaultCause.NO_ANSWER, message, evidence=tuple(filter(None, (route, hint))))
+        has = f"{ends[1]} has that address" if ends[1] is not None else ""
+        return NetworkFault(FaultCause.NO_ANSWER, message, evidence=tuple(filter(None, (has, route, hint))))
     if (
         (final := tail[-1] if tail else None) is None
         or final.namespace.at

@@ -189,10 +189,29 @@ def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> N
     )
 
 
-def arp_ignored(journey: Journey, owner: PathLink) -> NetworkFault | None:
-    settings = journey.captures[owner.namespace].settings
-    for name in (f"ipv4/conf/{one}/arp_ignore" for one in ("all", owner.details.name)):
-        if settings.get(name, 0) > 2:
-            message = f"{owner.namespace} ignores ARP requests: {setting_name(name)} is {settings[name]}."
-            return fault_in(owner.namespace, FaultCause.KERNEL_SETTING, message, sysctl(name, 0))
+def unanswered(journey: Journey, address: str, owner: PathLink) -> NetworkFault | None:
+    """Returns why ``owner`` does not respond to ARP or neighbour discovery for its ``address``, if its state says."""
+    space, own = owner.namespace, owner.details
+    if address in own.duplicates:
+        message = f"{owner} does not use its address {address}: another host had it when it was added (dadfailed)."
+        text = next(one for one in own.addresses if one.partition("/")[0] == address)
+        fix = "; ".join(command_line("ip address", verb, text, "dev", own.name) for verb in ("del", "add"))
+        return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, fix, "first remove it from the other host")
+    # The node's interface on the network that the request is broadcast on.
+    others = (one for one in journey.links if one.namespace == space.host and one.details.name != "lo")
+    lan = next((one for one in others if any(within(address, text) for text in one.details.addresses)), None)
+    parent = journey.peer(owner) if own.kind in ("macvlan", "ipvlan") else None
+    if parent is not None and lan is not None and not any(within(address, text) for text in parent.details.addresses):
+        message = (
+            f"{owner} is attached to {parent.details.name}, but {space.node} reaches its subnet on {lan.details.name}."
+        )
+        hint = f"create the network with -o parent={lan.details.name}"
+        return fault_in(space.host, FaultCause.NO_ROUTE, message, "", hint)
+    incoming = lan.details.name if lan is not None and not space.at else own.name
+    settings = journey.captures[space].settings
+    for name in (f"ipv4/conf/{one}/arp_ignore" for one in ("all", incoming) if ":" not in address):
+        if settings.get(name, 0) > (2 if incoming == own.name else 0):
+            which = "" if incoming == own.name else f" on {incoming} for {address}, which is on {own.name}"
+            message = f"{space} ignores ARP requests{which}: {setting_name(name)} is {settings[name]}."
+            return fault_in(space, FaultCause.KERNEL_SETTING, message, sysctl(name, 0))
     return None

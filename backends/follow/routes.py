@@ -261,6 +261,14 @@ def lost_bridge_route(journey: Journey, transit: Transit) -> NetworkFault | None
     ):
         return None
     subnet = ip_interface(next(text for text in owner.details.addresses if text.partition("/")[0] == to)).network
+    if not bridge.details.up:
+        fix = command_line("ip link set", bridge.details.name, "up")
+        return fault_in(space, FaultCause.INTERFACE_DOWN, f"The bridge {bridge} is down.", fix)
+    if any(one.interface == bridge.details.name and one.connected and within(to, one.to) for one in state.routes):
+        other = state.route.interface
+        message = f"{other} and {bridge} both have a route to {to}, and the one via {other} wins."
+        choice, hint = choice_of(transit), f"{other} may be left over from a removed network"
+        return fault_in(space, FaultCause.SUBNET_OVERLAP, message, choice.removal if choice else "", hint)
     name, has_address = bridge.details.name, any(within(to, text) for text in bridge.details.addresses)
     message = (
         f"{bridge} has lost its {'route to' if has_address else 'address in'} {subnet}: "

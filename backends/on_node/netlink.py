@@ -21,6 +21,8 @@ _FORMATS = {
 _BRIDGE = 7
 #: Hundredths of a second for which an unresolved neighbour counts as recently used.
 _RECENT = 1500
+#: Flag of an IPv6 address whose duplicate address detection failed.
+_DAD_FAILED = 0x08
 _MACVLAN_MODES = {1: "private", 2: "vepa", 4: "bridge"}
 #: Flags of an interface (linux/if.h).
 _UP, _RUNNING, _NO_ARP = 0x1, 0x40, 0x80
@@ -121,6 +123,8 @@ def links(*, details: bool = False) -> "list[dict[str, Any]]":
     for fixed, attributes in dump_all(_ADDRESS):
         index = struct.unpack_from("=I", fixed, 4)[0]
         if index in interfaces:
+            if details and fixed[2] & _DAD_FAILED:
+                interfaces[index].setdefault("duplicates", []).append(to_address(attributes.get(1)))
             interfaces[index]["addresses"].append(
                 "%s/%d" % (to_address(attributes.get(2) or attributes.get(1)), fixed[1])
             )

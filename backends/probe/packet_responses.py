@@ -18,6 +18,8 @@ class LinkDetails(NetInterface, frozen=True, kw_only=True):
     forwarding: bool = True
     """False for a bridge port whose state is not ``forwarding``."""
     isolated: bool = False
+    duplicates: tuple[str, ...] = ()
+    """Addresses in the state ``dadfailed``, which the kernel does not use."""
     mode: str = ""
     """The mode of a macvlan interface: ``bridge``, ``private`` or ``vepa``."""
     vni: int = 0

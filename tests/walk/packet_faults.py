@@ -154,7 +154,8 @@ FAULTS = {
     "arp ignored": _setting(
         CACHE,
         M,
-        "inside app ip neigh flush all; inside cache ip neigh flush all; inside cache sysctl -w net.ipv4.conf.all.arp_ignore=",
+        "inside app ip neigh flush all; inside cache ip neigh flush all; "
+        "inside cache sysctl -w net.ipv4.conf.all.arp_ignore=",
         8,
         0,
         "kernel-setting",
@@ -196,6 +197,7 @@ FAULTS = {
         "no-route",
         "lost its route",
     ),
+    "gateway bridge down": _setting(MESH, M, "ip link set docker_gwbridge ", "down", "up", "interface-down"),
     "mesh forward": _rule(MESH, M, "mangle FORWARD -p tcp --dport 8080 -j DROP", "firewall", "FORWARD"),
     "mesh vxlan": _rule(MESH, W, f"filter INPUT {_VXLAN}", "vxlan-blocked"),
     "mesh large responses": _rule(

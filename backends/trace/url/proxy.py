@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from ipaddress import ip_address
 
@@ -43,6 +43,8 @@ _CLIENT_CAUSES = frozenset(
     }
 )
 _LOGGED_ERROR = r'(?:error|msg)(?:=|":)"((?:[^"\\]|\\.)*)"'
+_REWRITES = re.compile(r"traefik\.http\.middlewares\.([^.]+)\.(?:addprefix|stripprefix|replacepath).*")
+_HEALTH_CHECK = re.compile(r"traefik\.http\.services\.([^.]+)\.loadbalancer\.healthcheck\.path")
 _SOCKET = "/var/run/docker.sock"
 
 
@@ -293,6 +295,8 @@ def _check_backend(found: UrlEvidence, response: WebResponse) -> Step:
         if status != response.status or status < 400 or status == 401:
             return passed(BACKEND, text)
         message = f"{text} itself. The route and the network work."
+        if status == 404 and (rewrite := _label(found, _REWRITES, route.middlewares if route is not None else ())):
+            message = f"{text}, to a path that a middleware of the route has changed: {rewrite}."
         hint = f"see {command_line('docker service logs' if found.backend.service else 'docker logs', name)}"
         return failed(BACKEND, fault_of(found, FaultCause.HTTP_ERROR, message, _ignored_hint(found, response), hint))
     if direct is None:
@@ -334,7 +338,7 @@ def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
         return unknown(RESPONSE, f"{text}, its own response for requests without a route" if response.status else text)
     if http.is_served(response):
         return passed(RESPONSE, text, ms=response.ms)
-    if fault := _middleware_fault(found, response):
+    if fault := _not_forwarded(found, response):
         return failed(RESPONSE, fault)
     if response.failed or response.status in (502, 503, 504) or (found.proxy and _is_gateway_error(found, response)):
         return unknown(RESPONSE, "; ".join(filter(None, (text, _stale(found)))), *found.log[-2:])
@@ -345,9 +349,24 @@ def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
     return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}.", hint, _ignored_hint(found, response)))
 
 
-def _middleware_fault(found: UrlEvidence, response: WebResponse) -> NetworkFault | None:
-    """Returns the error that Traefik logged for one of the route's middlewares, if the request got no further."""
+def _label(found: UrlEvidence, pattern: re.Pattern[str], names: Collection[str], service_id: str = "") -> str:
+    """Returns ``KEY=VALUE`` for a label of one service, or of any if the pattern's group is one of ``names``."""
+    plain = {name.partition("@")[0].lower() for name in names}
+    for service in found.snapshot.services.values():
+        for key, value in service.labels.items():
+            if (match := pattern.fullmatch(key.lower())) and (service.id == service_id or match[1] in plain):
+                return f"{key}={value}"
+    return ""
+
+
+def _not_forwarded(found: UrlEvidence, response: WebResponse) -> NetworkFault | None:
+    """Explains a request that Traefik did not forward, because of its health check or a failing middleware."""
     route = found.route
+    if route is not None and response.status == 503 and found.dialled is None and _sender_results(found) == {"open"}:
+        check = _label(found, _HEALTH_CHECK, (), route.owner.key.id)
+        message = f"{route.proxy.name} has no healthy server for {route.owner.name}, whose port is open: {check} fails."
+        hint = "Traefik's health check needs a 2xx or 3xx response"
+        return fault_of(found, FaultCause.HTTP_ERROR, message, hint, *found.log[-1:]) if check else None
     if route is None or response.status != 500 or found.forwarding.address:
         return None
     for line in reversed(found.log):
