@@ -62,7 +62,8 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
 
     async def inspect(transit: Transit, is_last: bool) -> Transit:
         transit = replace(transit, rules=rules.get(transit.namespace), before=before.get(transit.namespace))
-        if transit.departure is None and not transit.packet.is_reply and (decision := transit.decision()):
+        is_open = transit.departure is None and transit.translated is None and not transit.packet.is_reply
+        if is_open and (decision := transit.decision()):
             transit = replace(transit, translated=decision.rewritten)
         packet = transit.packet
         routing = await probes.request(

@@ -410,6 +410,12 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
         return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked, route if inside == space else "")
     node, other = final.namespace.node, _expected_node(followed, last)
     if refusal is not None and refusal.seen.role == "error" and not refusal.seen.outgoing:
+        if refusal.seen.prohibited or refusal.seen.source == to:  # a host that is up does not lack a route to itself
+            firewall = "a firewall" if refusal.seen.prohibited else "probably a firewall"
+            message = f"The {what} to {to} leave {node}, but {firewall} on {refusal.seen.source} rejects them."
+            return NetworkFault(
+                FaultCause.FIREWALL, message, evidence=(f"it sends the ICMP error {followed.journey.result}",)
+            )
         report = f"{refusal.seen.source} reports that {to} cannot be reached: {followed.journey.result}"
         message = f"The {what} leave {node}, but {report}."
         return NetworkFault(FaultCause.NO_ROUTE, message, evidence=(where, route))

@@ -73,7 +73,7 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
 def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> NetworkFault | None:
     """Returns a fault if the server replies from another address than the one that it was asked at."""
     source = reply.departure.seen.source if reply.departure is not None and reply.arrival is None else ""
-    if request.arrival is None or source in ("", request.arrival.seen.destination):
+    if request.arrival is None or source in ("", request.arrival.seen.destination, request.packet.destination):
         return None
     asked = request.arrival.seen.destination
     message = f"{request.namespace} is asked at {asked}, but replies from {source}: the client discards such replies."

@@ -149,7 +149,17 @@ def _transits(
             port = before.link if before is not None and journey.bridge(before.link) == step.link else None
             if transits and transits[-1].departure is None and transits[-1].arrival is not None:
                 transits.pop()  # it only passed the parent of a VLAN or ipvlan interface
-            transits.append(_arrived(journey, step, port))
+            transit, to = _arrived(journey, step, port), (step.seen.destination, step.seen.port)
+            if (
+                port is not None
+                and before is not None
+                and not tunnel
+                and (before.seen.destination, before.seen.port) != to
+            ):
+                # With br_netfilter, NAT has happened between the bridge's port and the bridge.
+                original = replace(transit.packet, destination=before.seen.destination, port=before.seen.port)
+                transit = replace(transit, packet=original, translated=to)
+            transits.append(transit)
         elif step.seen.outgoing and transits and (last := transits[-1]).namespace == step.namespace:
             to = (step.seen.destination, step.seen.port)
             changed = not tunnel and to != (last.packet.destination, last.packet.port)

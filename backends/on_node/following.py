@@ -98,6 +98,7 @@ def _parse(data: bytes, kind: int, data_port: int) -> "dict[str, Any]":
             return {"role": "arp request", "source": fields["source"], "destination": target}
         return {"role": "arp reply", "source": target, "destination": fields["destination"]}
     quoted, more = _headers(rest[8:])
+    fields["prohibited"] = (rest[0], rest[1]) in (((1, 1), (1, 5), (1, 6)) if six else ((3, 9), (3, 10), (3, 13)))
     return dict(fields, role="error", marks=[0, quoted["source_port"] or int.from_bytes(more[4:6], "big")])
 
 

@@ -42,6 +42,8 @@ class PacketSighting(Value, frozen=True, kw_only=True):
     size: int = 0
     foreign: bool = False
     """True if the frame is addressed to another MAC address than the interface's."""
+    prohibited: bool = False
+    """True for an ICMP error that says "administratively prohibited"."""
     tunnel: tuple[str, str, int] | None = None
     """Source address, destination address and source port of the outer packet."""
     at: int = 0

@@ -67,9 +67,8 @@ def _name(pair: Pair) -> HopOutcome:
     inside = pair.view.containers.get(pair.a.id)
     if inside is not None and not inside.outside and "." in host:
         return unknown(NAME, f"{host}: {answer.result}, since it has no default route")
-    node = pair.node(pair.a)
     if answer.result == "no such name":
-        message = f"{host} does not resolve, either in the swarm or on the DNS servers of {node}."
+        message = f"{host} does not resolve, either in the swarm or on the DNS servers that {pair.a.name} uses."
         return pair.fail(NAME, FaultCause.NAME_NOT_FOUND, message, "", "", f"queried {answer.by or 'Docker'}")
     return failed(NAME, blocked_query(pair, host) or silent_servers(pair, host, answer.result))
 

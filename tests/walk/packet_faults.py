@@ -266,6 +266,16 @@ FAULTS = {
     "outside firewall": _rule(
         OUTSIDE, OUT, "filter INPUT -p tcp --dport 80 -j DROP", "no-answer", "leave manager1", fixed=False
     ),
+    "transparent proxy": _rule(
+        OUTSIDE, M, "nat PREROUTING -s 172.30.0.0/24 -p tcp -j REDIRECT --to-ports 12345", "firewall", "12345"
+    ),
+    "outside reject": _rule(
+        OUTSIDE,
+        OUT,
+        "filter INPUT -p tcp --dport 80 -j REJECT --reject-with icmp-admin-prohibited",
+        "firewall",
+        fixed=False,
+    ),
     "outside neighbour": PacketFault(
         OUTSIDE,
         M,

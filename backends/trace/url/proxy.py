@@ -18,6 +18,7 @@ from backends.proxy.matching import chosen_route, ignored_route, knows_host, no_
 from backends.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy, RouteEffect
 from backends.proxy.traefik import normalized, refresh_seconds
 from backends.quoting import command_line
+from backends.state.relations import relations
 from backends.state.wording import listing, plural
 from backends.trace.path import VIRTUAL
 from backends.trace.report import PORT, HopResult
@@ -334,6 +335,8 @@ def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
     if http.loops(found.url, response):
         hint = "a server that redirects to HTTPS must honour X-Forwarded-Proto behind a proxy"
         return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}, so browsers loop.", hint))
+    if fault := _dead_redirect(found, response):
+        return failed(RESPONSE, fault)
     if is_unrouted(found, response):
         return unknown(RESPONSE, f"{text}, its own response for requests without a route" if response.status else text)
     if http.is_served(response):
@@ -347,6 +350,20 @@ def _check_response(found: UrlEvidence, response: WebResponse) -> Step:
         f"its route has the middlewares {listing(route.middlewares)}" if route is not None and route.middlewares else ""
     )
     return failed(RESPONSE, fault_of(found, FaultCause.HTTP_ERROR, f"{text}.", hint, _ignored_hint(found, response)))
+
+
+def _dead_redirect(found: UrlEvidence, response: WebResponse) -> NetworkFault | None:
+    """Returns a fault for a redirect to a port of the same nodes that nothing publishes."""
+    target = http.redirect(found.url, response)
+    if target is None or target.host != found.url.host or target.port == found.url.port or found.outside:
+        return None
+    published = {one.port for one in relations(found.snapshot).ports if one.protocol == "tcp"}
+    is_direct = bool(found.addresses) and all(one in found.nodes for one in found.addresses)
+    if not is_direct or found.url.port not in published or target.port in published:
+        return None
+    message = f"{_front(found)} redirects to {target}, but no service publishes port {target.port}."
+    hint = "publish that port and give the proxy an entrypoint for it, or remove the redirect"
+    return fault_of(found, FaultCause.PORT_NOT_PUBLISHED, message, hint)
 
 
 def _label(found: UrlEvidence, pattern: re.Pattern[str], names: Collection[str], service_id: str = "") -> str:
