@@ -604,21 +604,14 @@ def _seconds(text: str, name: str) -> float:
     return hours * 3600 + minutes * 60 + seconds
 
 
-def since(text: str, now: float) -> float:
-    """Parses a relative time (``10m``), a date and time, or a Unix timestamp into seconds since the epoch.
+def since(text: str, now: float, option: str = "--since") -> float:
+    """Parses the value of an option that takes a time. Raises ``UsageError``."""
+    from backends.time_input import parse_time
 
-    A time without a zone is local. Raises ``UsageError``.
-    """
-    from datetime import datetime
-
-    if re.fullmatch(r"\d{9,}(\.\d+)?", text):
-        return float(text)
-    if _DURATION.fullmatch(text):
-        return now - _seconds(text, "--since")
     try:
-        return datetime.fromisoformat(text).timestamp()
-    except (ValueError, OverflowError, OSError):
-        raise UsageError(f"--since takes 90s, 10m, 1h or a time like 2026-01-31T14:32:07Z, not {text}") from None
+        return parse_time(text, now)
+    except ValueError as error:
+        raise UsageError(f"{option} {error}") from None
 
 
 def usage(command: str) -> str:

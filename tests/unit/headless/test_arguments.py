@@ -95,8 +95,8 @@ def test_since_accepts_duration_or_timestamp(text: str, expected: float) -> None
 
 def test_since_takes_dates_with_a_zone() -> None:
     assert arguments.since("2026-01-31T14:32:07Z", 0.0) == 1769869927.0
-    with pytest.raises(cli.UsageError, match="not yesterday"):
-        arguments.since("yesterday", 0.0)
+    with pytest.raises(cli.UsageError, match="not someday"):
+        arguments.since("someday", 0.0)
 
 
 @pytest.mark.parametrize("command", [name for name, _ in cli.COMMANDS])

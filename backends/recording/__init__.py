@@ -1,0 +1,1 @@
+"""Records a cluster's state over time in an SQLite file, and reads it back."""
