@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from datetime import date, datetime, time, timedelta
+from datetime import UTC, date, datetime, time, timedelta
 
 EXAMPLES = "90s, 10m, 12h, 2d, 03:12, 'yesterday 03:12' or a time like 2026-01-31T14:32:07Z"
 #: Longer input is refused unread.
@@ -50,7 +50,7 @@ def _parse(text: str, now: float) -> float:
 
 
 def _most_recent(day: str, clock: time, now: float) -> float:
-    today = date.fromtimestamp(now)
+    today = datetime.fromtimestamp(now, UTC).astimezone().date()
 
     def days_ago(days: int) -> float:
         return datetime.combine(today - timedelta(days), clock).timestamp()

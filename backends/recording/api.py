@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class RecordedHistory(Protocol):
-    """Read access to a recording or a snapshot file. The methods block, and raise ``BackendError`` for a damaged file."""
+    """Reads a recording or a snapshot file. The methods block, and raise ``BackendError`` for a damaged file."""
 
     @property
     def name(self) -> str:

@@ -1,4 +1,4 @@
-"""A timeline and its parts. All times are seconds since the epoch by this machine's clock, and all text is untrusted."""
+"""A timeline and its parts. Times are seconds since the epoch by this machine's clock, and all text is untrusted."""
 
 from __future__ import annotations
 

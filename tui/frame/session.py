@@ -16,6 +16,7 @@ from tui.look.tokens import ColorMode
 
 if TYPE_CHECKING:
     from backends.cluster_api import HostConnector
+    from backends.recording.api import RecordedHistory
 
     # Imported when the first command is typed.
     from tui.actions.line.history import CommandHistory
@@ -59,6 +60,8 @@ class Session:
     """
     on_shown: Callable[[], object] | None = None
     """Called once the first list is on screen, when expensive loading can start."""
+    open_recording: Callable[[], RecordedHistory | None] = lambda: None
+    """Opens the cluster's recording, if there is one. It blocks, and may raise ``BackendError``; close the result."""
 
     @property
     def id(self) -> str:
