@@ -1,0 +1,134 @@
+"""The unit of storage: a compressed list of entries, each with a key, a time and a value. Times are milliseconds."""
+
+from __future__ import annotations
+
+import math
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import compress
+
+import msgspec
+
+from backends.recording.errors import InvalidContent
+
+#: Most bytes of one value. The largest real ones are networks with thousands of endpoints.
+MAX_VALUE = 4 << 20
+#: Bytes at which the writer starts another chunk, and most bytes that the reader decompresses for one.
+SPLIT_AT, MAX_CHUNK = 16 << 20, 32 << 20
+#: Latest valid time, in the year 2920.
+MAX_TIME = 30_000_000_000_000
+#: The value of an entry that removes its key.
+REMOVED = b""
+#: Upper bound of the bytes that an entry takes besides its key and value.
+_ENTRY_OVERHEAD = 64
+
+
+def milliseconds(seconds: float) -> int:
+    """Rounds a time down, into the valid range. Dividing the result by 1000 gives a time that converts back to it."""
+    return math.floor(min(seconds * 1000 + 0.01, MAX_TIME)) if seconds > 0 else 0
+
+
+class Chunk(msgspec.Struct):
+    """Entries as parallel lists. The entries of one key are in the order of their times."""
+
+    keys: list[bytes] = []
+    times: list[int] = []
+    """When each entry was recorded."""
+    values: list[bytes] = []
+    occurred: list[int] = []
+    """When each event happened, which is no later than when it was recorded. Empty for other entries."""
+
+    def add(self, key: bytes, time: int, value: bytes) -> None:
+        self.keys.append(key)
+        self.times.append(time)
+        self.values.append(value)
+
+    @property
+    def size(self) -> int:
+        return sum(map(len, self.values)) + sum(map(len, self.keys)) + _ENTRY_OVERHEAD * len(self.keys)
+
+    def select(self, indexes: Sequence[int]) -> Chunk:
+        return Chunk(*([column[index] for index in indexes] if column else [] for column in _columns(self)))
+
+    def between(self, since: int, until: int) -> Chunk:
+        """Returns the entries of a period, including both ends."""
+        return self.select([index for index, time in enumerate(self.occurred or self.times) if since <= time <= until])
+
+    def known_at(self, time: int) -> Iterator[tuple[bytes, bytes]]:
+        """Yields the (key, value) pairs that were recorded at or before ``time``."""
+        return compress(zip(self.keys, self.values, strict=True), map(time.__ge__, self.times))
+
+
+def _columns(chunk: Chunk) -> tuple[list[bytes], list[int], list[bytes], list[int]]:
+    return chunk.keys, chunk.times, chunk.values, chunk.occurred
+
+
+def joined(chunks: Iterable[Chunk]) -> Chunk:
+    whole = Chunk()
+    for chunk in chunks:
+        whole.keys += chunk.keys
+        whole.times += chunk.times
+        whole.values += chunk.values
+        whole.occurred += chunk.occurred
+    return whole
+
+
+def packed(chunk: Chunk) -> Iterator[tuple[int, int, bytes]]:
+    """Yields (first time, last time, data) for each part of a chunk.
+
+    The entries of a key are put side by side: they are alike, and zlib looks back only 32 KiB.
+    """
+    by_key: dict[bytes, list[int]] = {}
+    for index, key in enumerate(chunk.keys):
+        by_key.setdefault(key, []).append(index)
+    parts, size = [list[int]()], 0
+    for key, indexes in by_key.items():
+        for index in indexes:
+            if size > SPLIT_AT:
+                parts.append([])
+                size = 0
+            parts[-1].append(index)
+            size += len(key) + len(chunk.values[index]) + _ENTRY_OVERHEAD
+    if not by_key:
+        return
+    first, last = min(chunk.occurred or chunk.times), max(chunk.times)
+    for part in map(chunk.select, parts):
+        part.times = [time - first for time in part.times]
+        part.occurred = [time - first for time in part.occurred]
+        yield first, last, zlib.compress(msgspec.msgpack.encode(part))
+
+
+class _RawChunk(msgspec.Struct):
+    keys: msgspec.Raw
+    times: msgspec.Raw
+    values: msgspec.Raw
+    occurred: msgspec.Raw
+
+
+_decode_columns = msgspec.msgpack.Decoder(_RawChunk).decode
+_decode_bytes, _decode_times = msgspec.msgpack.Decoder(list[bytes]).decode, msgspec.msgpack.Decoder(list[int]).decode
+
+
+def unpacked(first: object, last: object, data: object) -> Chunk:
+    """Reverses ``packed``, for untrusted input. Raises ``InvalidContent``."""
+    if not (isinstance(first, int) and isinstance(last, int) and isinstance(data, bytes)):
+        raise InvalidContent("a row has the wrong types")
+    inflater = zlib.decompressobj()
+    try:
+        plain = inflater.decompress(data, MAX_CHUNK)
+        if not inflater.eof:
+            raise InvalidContent(f"a row is cut off, or expands to more than {MAX_CHUNK >> 20} MiB")
+        raw = _decode_columns(plain)
+        if max(len(raw.times), len(raw.occurred)) > 9 * (SPLIT_AT // _ENTRY_OVERHEAD + 2):
+            raise InvalidContent("a row has too many entries")
+        keys, values = _decode_bytes(raw.keys), _decode_bytes(raw.values)
+        times, occurred = _decode_times(raw.times), _decode_times(raw.occurred)
+    except (zlib.error, msgspec.DecodeError, RecursionError) as error:
+        raise InvalidContent(str(error)) from error
+    if not 0 < len(keys) == len(times) == len(values) or len(occurred) not in (0, len(keys)):
+        raise InvalidContent("a row's lists differ in length")
+    if not 0 <= first <= last <= MAX_TIME or min(times + occurred) < 0 or max(times + occurred) > last - first:
+        raise InvalidContent("a time is out of range")
+    if max(map(len, values)) > MAX_VALUE:
+        raise InvalidContent(f"an object is larger than {MAX_VALUE >> 20} MiB")
+    return Chunk(keys, list(map(first.__add__, times)), values, list(map(first.__add__, occurred)))

@@ -1,0 +1,25 @@
+"""Errors of recordings."""
+
+from __future__ import annotations
+
+from backends.errors import BackendError
+
+
+class RecordingError(BackendError):
+    """A recording cannot be read or written."""
+
+
+class DamagedRecording(RecordingError):
+    """The file is not a recording, or its content is invalid."""
+
+
+class NewerRecording(RecordingError):
+    """The file has a format that only a later release understands."""
+
+
+class RecordingLocked(RecordingError):
+    """Another process is recording this cluster."""
+
+
+class InvalidContent(ValueError):
+    """Stored data breaks a rule of the format. ``Database.transaction`` turns it into ``DamagedRecording``."""

@@ -1,0 +1,38 @@
+"""The lock that allows one writer per recording. The kernel releases it when its process ends."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+from pathlib import Path
+
+from backends.recording.errors import RecordingError, RecordingLocked
+
+
+def lock_recording(path: Path) -> int:
+    """Returns a descriptor that holds the lock until it is closed. Raises ``RecordingError``."""
+    try:
+        for folder in reversed((path.parent, *path.parent.parents)):
+            if not folder.is_dir():
+                folder.mkdir(mode=0o700, exist_ok=True)
+        handle = os.open(f"{path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+    except OSError as error:
+        raise RecordingError(
+            f"{path} cannot be written: {error.strerror}.", hint="Set XDG_STATE_HOME to use another directory."
+        ) from error
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError as error:
+        holder = os.read(handle, 100).decode(errors="replace").strip() or "another process"
+        os.close(handle)
+        if not isinstance(error, BlockingIOError):
+            raise RecordingError(f"{path} cannot be locked: {error.strerror}.") from error
+        raise RecordingLocked(
+            f"This cluster is already being recorded to {path}, by {holder}.",
+            hint="One recorder is enough; stop that one first to replace it.",
+        ) from error
+    with contextlib.suppress(OSError):  # the disk may be full
+        os.ftruncate(handle, 0)
+        os.write(handle, f"process {os.getpid()} on {os.uname().nodename}\n".encode())
+    return handle

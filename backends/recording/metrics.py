@@ -1,0 +1,144 @@
+"""Stores samples of a node's metrics as one entry per column, and thins old samples."""
+
+from __future__ import annotations
+
+import math
+import sys
+from array import array
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from itertools import repeat
+from types import MappingProxyType
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from backends.model.load import Load, NodeLoad
+from backends.recording.chunks import REMOVED, Chunk
+from backends.recording.errors import InvalidContent
+from backends.recording.values import MAX_INT, decode, encode
+
+#: Milliseconds that one thinned sample covers.
+THINNED_INTERVAL = 300_000
+#: Columns besides the fields of ``Load``: the node's own metrics, and the containers' IDs.
+_NODE, _NAMES = "node", "names"
+#: Fields that vary from sample to sample. They keep the upper 16 bits of a 32-bit float, and thinning keeps their peak.
+_ROUNDED = ("cpu", "memory", "received", "sent", "read", "written", "throttled")
+_LOAD_FIELDS = msgspec.structs.fields(Load)
+
+
+def add_sample(chunk: Chunk, node_id: str, time: int, load: NodeLoad | None) -> None:
+    """Adds a node's metrics to a chunk. ``None`` says that it has none from now on."""
+    chunk.add(encode((node_id, _NODE)), time, encode(replace(load, containers={})) if load else REMOVED)
+    if load is None or not load.containers:
+        return
+    chunk.add(encode((node_id, _NAMES)), time, encode(list(load.containers)))
+    columns = zip(*map(msgspec.structs.astuple, load.containers.values()), strict=True)
+    for name, column in zip(Load.__struct_fields__, columns, strict=True):
+        numbers = [number if abs(number) <= 2**63 else 0 for number in column]
+        chunk.add(encode((node_id, name)), time, _rounded(numbers) if name in _ROUNDED else encode(numbers))
+
+
+def _rounded(numbers: Sequence[float]) -> bytes:
+    """Returns the first bytes of all numbers, then their second bytes: the first are alike and compress well."""
+    floats = array("f", numbers)
+    if sys.byteorder == "little":
+        floats.byteswap()
+    data = floats.tobytes()
+    return data[0::4] + data[1::4]
+
+
+def _expanded(data: bytes) -> Sequence[float]:
+    count = len(data) // 2
+    whole = bytearray(4 * count)
+    whole[0::4], whole[1::4] = data[:count], data[count : 2 * count]
+    floats = array("f", whole)
+    if sys.byteorder == "little":
+        floats.byteswap()
+    if floats and (not math.isfinite(sum(floats)) or max(map(abs, floats)) > MAX_INT):
+        raise InvalidContent("a metric is out of range")
+    return floats
+
+
+class StoredSample:
+    """A node's metrics at one time. Its parts are decoded on first use, and raise ``InvalidContent``."""
+
+    def __init__(self, time: int) -> None:
+        self.time = time
+        self.stored: dict[str, bytes] = {}
+
+    @cached_property
+    def node(self) -> NodeLoad | None:
+        """The metrics without those of the containers; ``None`` if the node had none any more."""
+        return decode(NodeLoad, self.stored[_NODE]) if self.stored.get(_NODE) else None
+
+    @cached_property
+    def _names(self) -> list[str]:
+        return decode(list[str], self.stored[_NAMES]) if _NAMES in self.stored else []
+
+    @cached_property
+    def _columns(self) -> list[Sequence[Any]]:
+        columns: list[Sequence[Any]] = []
+        for field in _LOAD_FIELDS:
+            data = self.stored.get(field.name)
+            if data is None:
+                columns.append(list(repeat(field.default, len(self._names))))
+            elif field.name in _ROUNDED:
+                columns.append(list(map(int, _expanded(data))) if field.type is int else _expanded(data))
+            else:
+                columns.append(decode(list[field.type], data))  # type: ignore[name-defined]
+        if any(len(column) != len(self._names) for column in columns):
+            raise InvalidContent("the columns of a sample differ in length")
+        return columns
+
+    def whole(self) -> NodeLoad | None:
+        if self.node is None:
+            return None
+        containers = dict(zip(self._names, map(Load, *self._columns), strict=True))
+        return replace(self.node, containers=MappingProxyType(containers))
+
+    def container(self, name: str) -> Load | None:
+        if encode(name) not in self.stored.get(_NAMES, b"") or name not in self._names:
+            return None
+        index = self._names.index(name)
+        return Load(*(column[index] for column in self._columns))
+
+
+def samples_of(chunks: Iterable[Chunk]) -> Mapping[str, Sequence[StoredSample]]:
+    """Returns the samples of each node, oldest first."""
+    by_node: dict[str, dict[int, StoredSample]] = {}
+    keys: dict[bytes, tuple[str, str]] = {}
+    for chunk in chunks:
+        for key, time, value in zip(chunk.keys, chunk.times, chunk.values, strict=True):
+            node_id, column = keys.get(key) or keys.setdefault(key, decode(tuple[str, str], key))
+            samples = by_node.setdefault(node_id, {})
+            (samples.get(time) or samples.setdefault(time, StoredSample(time))).stored[column] = value
+    return {node_id: [samples[time] for time in sorted(samples)] for node_id, samples in by_node.items()}
+
+
+def thinned(chunk: Chunk) -> Chunk:
+    """Keeps each node's last sample of every ``THINNED_INTERVAL``, with the peak values of that interval."""
+    result = Chunk()
+    for node_id, samples in samples_of([chunk]).items():
+        for group in _intervals(samples):
+            loads = [load for sample in group if (load := sample.whole()) is not None]
+            add_sample(result, node_id, group[-1].time, _peak(loads) if group[-1].node else None)
+    return result
+
+
+def _intervals(samples: Sequence[StoredSample]) -> Iterator[list[StoredSample]]:
+    groups: dict[int, list[StoredSample]] = {}
+    for sample in samples:
+        groups.setdefault(sample.time // THINNED_INTERVAL, []).append(sample)
+    return iter(groups.values())
+
+
+def _peak(loads: Sequence[NodeLoad]) -> NodeLoad:
+    containers = {}
+    for name, last in loads[-1].containers.items():
+        own = [load.containers[name] for load in loads if name in load.containers]
+        columns = dict(zip(Load.__struct_fields__, zip(*map(msgspec.structs.astuple, own), strict=True), strict=True))
+        containers[name] = replace(last, **{field: max(columns[field]) for field in _ROUNDED})
+    cpu, memory_used = max(load.cpu for load in loads), max(load.memory_used for load in loads)
+    return replace(loads[-1], containers=containers, cpu=cpu, memory_used=memory_used)

@@ -1,0 +1,100 @@
+"""Redacts whole objects of the model before they are stored. It visits every field, so it also covers new ones."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import lru_cache
+from typing import Any, TypeVar, cast
+
+import msgspec
+
+from backends.model import Service
+from backends.recording.values import MAX_FLOAT, MAX_INT
+from backends.redaction import HIDDEN, redacted_argument, redacted_arguments, redacted_text, redacted_value
+
+T = TypeVar("T")
+
+#: Results kept per function. Most texts recur, and redacting one takes far longer than looking it up.
+_CACHED = 50_000
+#: Characters that are kept of one text.
+_MAX_TEXT = 65_536
+#: Shorter secrets, such as ``true``, would also match ordinary words of a log.
+_MIN_SECRET = 6
+
+
+class Redactor:
+    """Returns copies of values without secrets, and with numbers and texts that a reader accepts."""
+
+    def __init__(self) -> None:
+        self._text: Callable[[str], str] = lru_cache(_CACHED)(_text)
+        self._pair: Callable[[str, str], tuple[str, str]] = lru_cache(_CACHED)(self._redacted_pair)
+        self._arguments = lru_cache(_CACHED)(_arguments)
+
+    def __call__(self, value: T) -> T:
+        return cast("T", self._walk(value))
+
+    def _walk(self, value: Any) -> Any:
+        kind = type(value)
+        if kind is str:
+            return value if _is_plain(value) else self._text(value)
+        if kind is float:
+            return value if abs(value) <= MAX_FLOAT else 0.0 if math.isnan(value) else math.copysign(MAX_FLOAT, value)
+        if kind is int:
+            return max(-(2**63), min(value, MAX_INT))
+        if value is None or kind is bool:
+            return value
+        if isinstance(value, msgspec.Struct):
+            fields = dict(zip(value.__struct_fields__, map(self._walk, msgspec.structs.astuple(value)), strict=True))
+            if isinstance(value, Service):  # the command determines which of the arguments are passwords
+                fields["args"] = self._arguments(value.args, value.command)
+            return kind(**fields)
+        if kind is tuple or kind is list:
+            is_text = value and all(type(member) is str for member in value)
+            return self._arguments(tuple(value), ()) if is_text else tuple(map(self._walk, value))
+        if isinstance(value, Mapping):
+            return dict(
+                self._pair(key, member) if type(key) is type(member) is str else (self._walk(key), self._walk(member))
+                for key, member in value.items()
+            )
+        if isinstance(value, tuple):
+            return kind(*map(self._walk, value))
+        if isinstance(value, frozenset):
+            return frozenset(map(self._walk, value))
+        if dataclasses.is_dataclass(kind):
+            return kind(**{field.name: self._walk(getattr(value, field.name)) for field in dataclasses.fields(kind)})
+        return value
+
+    def _redacted_pair(self, name: str, value: str) -> tuple[str, str]:
+        return self._text(name), _storable(redacted_value(name, value))
+
+
+def redacted_lines(lines: Sequence[str], environment: Iterable[str] = ()) -> list[str]:
+    """Redacts log lines. They are one text, because a private key spans several.
+
+    The secrets in the program's ``environment`` are hidden wherever it has printed them, also without their names.
+    """
+    text = "\n".join(lines)
+    secrets = (variable.partition("=")[2] for variable in environment if redacted_argument(variable) != variable)
+    for secret in sorted(secrets, key=len, reverse=True):
+        if len(secret) >= _MIN_SECRET:
+            text = text.replace(secret, HIDDEN)
+    return [_storable(line) for line in redacted_text(text).split("\n")] if lines else []
+
+
+def _is_plain(text: str) -> bool:
+    """Returns whether a text is empty or one word, such as an ID or a state, in which no secret can be recognised."""
+    return not text or (len(text) <= 64 and text.isalnum())
+
+
+def _text(text: str) -> str:
+    return _storable(redacted_text(text))
+
+
+def _arguments(arguments: tuple[str, ...], program: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(map(_storable, redacted_arguments(arguments, program)))
+
+
+def _storable(text: str) -> str:
+    return text[:_MAX_TEXT].encode(errors="replace").decode()

@@ -1,0 +1,95 @@
+"""The streams of a recording, and typed decoding of their values.
+
+Values are MessagePack maps with the model's field names. Decoding ignores unknown fields and fills in missing ones, so
+releases with different fields read each other's files.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from itertools import chain
+from operator import attrgetter
+from typing import Any, TypeVar, get_args, get_origin, get_type_hints
+
+import msgspec
+
+from backends.model import Snapshot
+from backends.recording.errors import InvalidContent
+from backends.state.alarms import Alarm
+
+T = TypeVar("T")
+
+#: Streams that are not part of the state. That of a task's log is ``LOG`` followed by the task's ID.
+EVENTS, METRICS, TRAFFIC, TASK_TRAFFIC, LOG = "events", "metrics", "traffic", "task_traffic", "log/"
+ALARMS = "alarms"
+_FIELDS = {name: hint for name, hint in get_type_hints(Snapshot).items() if name not in ("caches", "load")}
+#: The types of the keys and values of the streams that hold a mapping, and the types of those that hold one value.
+MAPPINGS: dict[str, tuple[Any, ...]] = {
+    name: get_args(hint) for name, hint in _FIELDS.items() if get_origin(hint) is Mapping
+} | {ALARMS: (tuple[str, str, float], Alarm)}
+SCALARS: dict[str, Any] = {name: hint for name, hint in _FIELDS.items() if name not in MAPPINGS}
+#: The streams that key frames cover.
+STATE = (*MAPPINGS, *SCALARS)
+
+#: Largest magnitudes. Most floats are times, and even the difference of two must be a valid date.
+MAX_FLOAT, MAX_INT = 3e10, 2**64 - 1
+#: Most objects that one call decodes, including nested ones. An empty object takes one byte in the file.
+_MAX_OBJECTS = 5_000_000
+_BATCH = 500_000
+_TEXT = (str, bool, dict[str, str], tuple[str, ...])
+
+encode = msgspec.msgpack.Encoder().encode
+
+
+def decode_all(kind: type[T], values: Iterable[bytes]) -> list[T]:
+    """Decodes untrusted values. Raises ``InvalidContent`` for a wrong type or an absurd number."""
+    decode = _decoder(kind).decode  # type: ignore[arg-type]
+    objects: list[T] = []
+    checked = size = count = 0
+    try:
+        for value in values:
+            objects.append(decode(value))
+            size += len(value)
+            if size > _BATCH:
+                count += _check(objects[checked:])
+                checked, size = len(objects), 0
+                if count > _MAX_OBJECTS:
+                    raise InvalidContent("it has too many objects")
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise InvalidContent(str(error)) from error
+    _check(objects[checked:])
+    return objects
+
+
+def decode(kind: type[T], value: bytes) -> T:
+    return decode_all(kind, (value,))[0]
+
+
+@cache
+def _decoder(kind: Any) -> msgspec.msgpack.Decoder[Any]:
+    return msgspec.msgpack.Decoder(kind, strict=False)
+
+
+def _check(values: Sequence[Any]) -> int:
+    """Checks all numbers in ``values``, one field at a time, which is fast. Returns the number of objects."""
+    count, kinds = 0, set(map(type, values))
+    for kind in kinds:
+        group = values if len(kinds) == 1 else [value for value in values if type(value) is kind]
+        if kind is float or kind is int:
+            if max(map(abs, group)) > (MAX_FLOAT if kind is float else MAX_INT) or math.isnan(sum(group)):
+                raise InvalidContent("a number is out of range")
+        elif issubclass(kind, tuple | frozenset | list):
+            count += _check(list(chain.from_iterable(group)))
+        elif issubclass(kind, dict):
+            count += _check(list(chain.from_iterable(map(dict.values, group))))
+        elif issubclass(kind, msgspec.Struct) or dataclasses.is_dataclass(kind):
+            count += len(group) + sum(_check(list(map(getter, group))) for getter in _fields_with_numbers(kind))
+    return count
+
+
+@cache
+def _fields_with_numbers(kind: type) -> tuple[attrgetter[Any], ...]:
+    return tuple(attrgetter(name) for name, hint in get_type_hints(kind).items() if hint not in _TEXT)

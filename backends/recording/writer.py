@@ -1,0 +1,338 @@
+"""Writes a recording. It is synchronous and takes explicit times; ``recorder.py`` feeds it from a live cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import compress, repeat
+from operator import is_not
+from pathlib import Path
+from typing import Any, Self
+
+from msgspec.structs import replace
+
+from backends.model import Event, Kind, Snapshot
+from backends.model.load import NodeLoad
+from backends.recording import compaction, values
+from backends.recording.chunks import MAX_TIME, MAX_VALUE, REMOVED, Chunk, milliseconds
+from backends.recording.database import PAGE_SIZE, Database, Level
+from backends.recording.errors import DamagedRecording, RecordingError
+from backends.recording.limits import RecordingLimits
+from backends.recording.lock import lock_recording
+from backends.recording.metrics import add_sample
+from backends.recording.reader import stored_events
+from backends.recording.redacting import Redactor, redacted_lines
+from backends.recording.values import encode
+from backends.state.alarms import Alarm
+from backends.state.store import identity
+from backends.traffic.flow import Traffic
+
+#: Rows are merged after this many milliseconds, or bytes before compression.
+_MERGE_AFTER, _MERGE_SIZE = 600_000, 12 << 20
+#: A key frame follows after this many milliseconds, or bytes of changes. Together they bound the cost of a jump.
+_KEY_FRAME_AFTER, _KEY_FRAME_SIZE = 3 * 3_600_000, 16 << 20
+#: Milliseconds by which the clock may step back before the recording starts over.
+_MAX_STEP_BACK = 900_000
+#: Stored events that new ones are compared with after a restart: each engine sends its last 256 again.
+_REMEMBERED_EVENTS = 20_000
+#: Events that are kept in memory while the file cannot be written.
+_MAX_WAITING_EVENTS = 10_000
+_LAST_TIME = "SELECT last FROM spans ORDER BY first DESC LIMIT 1"
+_MISSING = object()
+
+
+class RecordingWriter:
+    """The only writer of a file. It redacts all that it is given, and buffers it until ``flush`` or ``close``.
+
+    Any method may raise ``RecordingError``. The writer stays usable: it has lost the buffered state, and the next
+    ``write`` starts a new span. Not thread-safe.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        name: str,
+        limits: RecordingLimits = RecordingLimits(),  # noqa: B008
+        *,
+        metrics_interval: float = 25.0,
+        report: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        """Takes the lock. ``report`` receives a message whenever a file is set aside."""
+        self.path, self._name, self._limits, self._report = path, name, limits, report
+        self._metrics_interval = metrics_interval
+        self._redacted = Redactor()
+        self._lock: int | None = lock_recording(path)
+        self._database: Database | None = None
+        self._inode = self._time = self._clock = self._merged_at = 0
+        self._key_frame = self._unmerged_size = self._changes_size = self._key_frame_size = self._growth = 0
+        self._pending: defaultdict[str, Chunk] = defaultdict(Chunk)
+        self._recorded_events: set[int] = set()
+        self._span: list[int] = []
+        """The first and last time of the current span; empty between spans."""
+        self._objects: dict[str, Mapping[Any, Any]] = {}
+        self._stored: dict[str, dict[Any, tuple[bytes, bytes]]] = defaultdict(dict)
+        """The encoded key and value of each of ``_objects``."""
+        self._loads: dict[str, NodeLoad] = {}
+        self._as_of: tuple[object, Mapping[Any, float]] = (None, {})
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def open(self) -> Database:
+        """Opens the file unless it is open, and sets a damaged one aside. The other methods call this when needed."""
+        if self._database is None:
+            try:
+                return self._open()
+            except DamagedRecording as error:
+                self._set_aside("damaged", str(error))
+                return self._open()
+        return self._database
+
+    def _open(self) -> Database:
+        database = Database.for_writing(self.path, self._redacted(self._name), shared=True)
+        try:
+            log = self._limits.size // 16
+            database.pragma(f"wal_autocheckpoint = {min(256, log // 4 // PAGE_SIZE + 1)}", "journal_size_limit = 0")
+            with database.transaction():
+                self._time = max((at for (at,) in database.times(_LAST_TIME)), default=0)
+                self._recorded_events = set(map(identity, stored_events(database, 0, MAX_TIME, _REMEMBERED_EVENTS)))
+            compaction.delete_oldest(database, 0, self._target_size)  # the limit may have been lowered
+            database.pragma(f"max_page_count = {(self._limits.size - 2 * log) // PAGE_SIZE}")
+            self._inode = _inode(self.path)
+        except RecordingError:
+            database.close()
+            raise
+        self._database = database
+        return database
+
+    @property
+    def _target_size(self) -> int:
+        """Leaves room for SQLite's write-ahead log, and for the next rows."""
+        return self._limits.size - min(self._limits.size // 4, 50_000_000 + self._limits.size // 8)
+
+    def write(
+        self, at: float, snapshot: Snapshot, events: Iterable[Event] = (), alarms: Sequence[Alarm] | None = None
+    ) -> None:
+        """Records the state from ``at`` on, with its metrics, and the events that led to it.
+
+        The time since the previous call counts as recorded, unless ``interrupt`` was called. ``alarms`` stay as they
+        were if omitted.
+        """
+        try:
+            with self._recovering():
+                self._write_state(at, snapshot, alarms)
+        finally:
+            self._add_events(events, self._time if self._span else max(self._time, milliseconds(at)))
+        if self._unmerged_size > _MERGE_SIZE or self._time - self._merged_at > _MERGE_AFTER:
+            self.flush()
+
+    def _write_state(self, at: float, snapshot: Snapshot, alarms: Sequence[Alarm] | None) -> None:
+        time = self._monotonic(milliseconds(at))
+        is_key_frame = not self._span or (time > self._time and self._needs_key_frame(time))
+        if is_key_frame:
+            self._flush()
+            time = max(time, self._time + 1)
+            compaction.close_key_frame(self.open())
+        self._time = time
+        for stream, objects in self._mappings(snapshot, alarms):
+            for key, value in self._changes(stream, objects):
+                if not is_key_frame:
+                    self._changes_size += self._add(stream, key, value)
+        if is_key_frame:
+            self._write_key_frame()
+        self._span[1] = time
+        self._add_metrics(snapshot.load)
+
+    def _monotonic(self, clock: int) -> int:
+        """Returns the time to record. After the clock has stepped back, it runs at half speed until they meet."""
+        self.open()
+        if self._time - clock > _MAX_STEP_BACK:
+            self._flush()
+            minutes = (self._time - clock) // 60_000
+            self._set_aside("earlier", f"The clock is {minutes} minutes behind the end of {self.path}.")
+            self.open()
+        passed, self._clock = max(0, clock - self._clock) if self._clock else 0, clock
+        return clock if clock >= self._time else self._time + passed // 2
+
+    def _needs_key_frame(self, time: int) -> bool:
+        return (
+            time - self._key_frame > min(_KEY_FRAME_AFTER, self._limits.seconds * 1000 / 24)
+            or self._changes_size > max(_KEY_FRAME_SIZE, self._key_frame_size)
+            or self._growth > self._limits.size // 16
+        )
+
+    def _mappings(self, snapshot: Snapshot, alarms: Sequence[Alarm] | None) -> Iterator[tuple[str, Mapping[Any, Any]]]:
+        if snapshot.as_of is not self._as_of[0]:  # the views need it only for services, and it changes with each event
+            self._as_of = snapshot.as_of, {key: at for key, at in snapshot.as_of.items() if key[0] is Kind.SERVICE}
+        for stream in values.SCALARS:
+            yield stream, {"": getattr(snapshot, stream)}
+        for stream in values.MAPPINGS:
+            if stream != values.ALARMS:
+                yield stream, self._as_of[1] if stream == "as_of" else getattr(snapshot, stream)
+        if alarms is not None:
+            yield values.ALARMS, {(*alarm.id, alarm.since): alarm for alarm in alarms}
+
+    def _changes(self, stream: str, objects: Mapping[Any, Any]) -> Iterator[tuple[bytes, bytes]]:
+        """Yields the entries that turn the stream's last objects into ``objects``."""
+        before, stored = self._objects.get(stream, {}), self._stored[stream]
+        if objects is before:
+            return
+        self._objects[stream] = objects
+        for id in [*compress(objects, map(is_not, objects.values(), map(before.get, objects, repeat(_MISSING))))]:
+            if id in stored and objects[id] == before[id]:
+                continue
+            key, old = stored.get(id) or (encode(self._redacted(id)), REMOVED)
+            value = self._encoded(objects[id])
+            stored[id] = key, value
+            if value != old:
+                yield key, value
+        if len(stored) > len(objects):
+            for id in stored.keys() - objects.keys():
+                yield stored.pop(id)[0], REMOVED
+
+    def _encoded(self, value: object) -> bytes:
+        """Returns a redacted value. One that a reader would refuse for its size is left out."""
+        data = encode(self._redacted(value))
+        return data if len(data) <= MAX_VALUE else REMOVED
+
+    def _add(self, stream: str, key: bytes, value: bytes) -> int:
+        self._pending[stream].add(key, self._time, value)
+        self._unmerged_size += len(key) + len(value)
+        return len(key) + len(value)
+
+    def _write_key_frame(self) -> None:
+        database, time = self.open(), self._time
+        if not self._span:
+            self._span, self._loads = [time, time], {}
+        self._key_frame = self._merged_at = self._span[1] = time
+        self._key_frame_size = self._changes_size = self._unmerged_size = self._growth = 0
+        with database.transaction():
+            for stream, stored in self._stored.items():
+                entries = stored.values()
+                chunk = Chunk([key for key, _ in entries], [time] * len(entries), [value for _, value in entries])
+                database.insert(stream, Level.MERGED, chunk)
+                self._key_frame_size += chunk.size
+            database.query("INSERT INTO key_frames VALUES (?)", time)
+            database.query("REPLACE INTO spans VALUES (?, ?)", *self._span)
+        self._tidy(database)
+
+    def _add_metrics(self, loads: Mapping[str, NodeLoad]) -> None:
+        for node_id in sorted(loads.keys() | self._loads.keys()):
+            load, last = loads.get(node_id), self._loads.get(node_id)
+            if load is None:
+                del self._loads[node_id]
+            elif last and load.problem == last.problem and abs(load.at - last.at) < max(self._metrics_interval, 1e-3):
+                continue
+            else:
+                self._loads[node_id] = load
+                load = replace(self._redacted(replace(load, containers={})), containers=load.containers)
+                self._unmerged_size += 40 * len(load.containers)
+            add_sample(self._pending[values.METRICS], node_id, self._time, load)
+
+    def _add_events(self, events: Iterable[Event], time: int) -> None:
+        for event in map(self._redacted, events):
+            value = encode(event)
+            if identity(event) not in self._recorded_events and len(value) <= MAX_VALUE:
+                self._pending[values.EVENTS].add(encode(event.id), time, value)
+                self._pending[values.EVENTS].occurred.append(min(time, milliseconds(event.at)))
+                self._unmerged_size += len(value)
+
+    def write_traffic(self, traffic: Traffic, *, by_task: bool) -> None:
+        """Records the connections at the time of the last ``write``."""
+        if self._span:
+            self._add(values.TASK_TRAFFIC if by_task else values.TRAFFIC, b"", self._encoded(traffic))
+
+    def write_last_lines(self, task_id: str, lines: Sequence[str], environment: Iterable[str] = ()) -> None:
+        """Records the end of a failed task's log. The secrets in its ``environment`` are hidden in it."""
+        value = encode(redacted_lines(lines, environment))
+        if self._span and len(value) <= MAX_VALUE:
+            self._add(values.LOG + task_id, b"", value)
+
+    def interrupt(self) -> None:
+        """Ends the span at the last ``write``. The time until the next one is a gap."""
+        self.flush()
+        self._span = []
+
+    def flush(self) -> None:
+        """Commits what is buffered, and enforces the limits."""
+        with self._recovering():
+            self._flush()
+            if self._database is not None and self._span:
+                if self._unmerged_size > _MERGE_SIZE or self._time - self._merged_at > _MERGE_AFTER:
+                    compaction.merge_fresh(self._database)
+                    self._merged_at, self._unmerged_size = self._time, 0
+                    self._tidy(self._database)
+                elif compaction.used_bytes(self._database) > self._target_size:
+                    self._tidy(self._database)
+
+    def _flush(self) -> None:
+        if self._database is None or not self._span:
+            return
+        if _inode(self.path) != self._inode:
+            raise RecordingError(f"{self.path} was removed or replaced.")
+        with self._database.transaction():
+            for stream, chunk in self._pending.items():
+                level = Level.FINAL if stream.startswith(values.LOG) else Level.FRESH
+                self._growth += self._database.insert(stream, level, chunk)
+            self._database.query("REPLACE INTO spans VALUES (?, ?)", *self._span)
+        self._pending.clear()
+
+    def _tidy(self, database: Database) -> None:
+        compaction.delete_oldest(database, self._time - int(self._limits.seconds * 1000), self._target_size)
+        compaction.thin(database, self._time)
+
+    @contextlib.contextmanager
+    def _recovering(self) -> Iterator[None]:
+        try:
+            yield
+        except RecordingError as error:
+            events = self._pending[values.EVENTS]
+            self._pending.clear()
+            self._pending[values.EVENTS] = events.select(range(len(events.keys))[-_MAX_WAITING_EVENTS:])
+            self._span = []
+            if isinstance(error, DamagedRecording):
+                self._set_aside("damaged", str(error))
+            elif _inode(self.path) != self._inode:
+                self._close_file()
+            raise
+
+    def _set_aside(self, suffix: str, reason: str) -> None:
+        """Renames the file. It replaces the last one with that suffix, so that such files cannot fill the disk."""
+        self._close_file()
+        aside = self.path.with_name(f"{self.path.name}.{suffix}")
+        try:
+            for side in ("-wal", "-shm"):
+                Path(f"{aside}{side}").unlink(missing_ok=True)
+                with contextlib.suppress(FileNotFoundError):
+                    os.replace(f"{self.path}{side}", f"{aside}{side}")
+            os.replace(self.path, aside)
+        except OSError as error:
+            raise RecordingError(f"{reason} It cannot be renamed: {error.strerror}.", hint="Remove it.") from error
+        self._report(f"{reason} It was renamed to {aside.name}, and a new recording begins.")
+
+    def _close_file(self) -> None:
+        if self._database is not None:
+            self._database.close()
+        self._database, self._span = None, []
+
+    def close(self) -> None:
+        """Commits what is buffered, and releases the lock."""
+        try:
+            self.flush()
+        finally:
+            self._close_file()
+            if self._lock is not None:
+                os.close(self._lock)
+                self._lock = None
+
+
+def _inode(path: Path) -> int:
+    try:
+        return path.stat().st_ino
+    except OSError:
+        return 0
