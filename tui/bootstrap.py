@@ -124,6 +124,7 @@ class Composition:
         return Session(
             cluster=cluster,
             host_connector=lambda: _demo_host_connector(cluster),
+            open_recording=transport.open_recording,
             context="demo",
             endpoint="the built-in demo",
             demo=True,

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from backends.fake import ThreadedFakeServer
     from backends.fake.scenario import Scene
     from backends.model.load import Load
+    from backends.recording.api import RecordedHistory
 
 #: The node of ``--demo`` that SSH does not reach.
 WITHOUT_SSH = ("worker-3",)
@@ -60,6 +61,13 @@ class DemoTransport(SocketLink):
         if self._server is None:
             raise Unreachable("The demo has ended.")
         return (FakeWatcher if command == reads_load() else FakeInside)(self._server, node_id)
+
+    def open_recording(self) -> RecordedHistory | None:
+        """Returns the recording of the demo's night, if its scene has one."""
+        from backends.fake.demo_recording import DemoRecording
+
+        started = self._server.server.scene.night_ended if self._server is not None else None
+        return None if started is None else DemoRecording(started)
 
     def _start(self) -> ThreadedFakeServer:
         from backends.fake import ThreadedFakeServer

@@ -23,6 +23,8 @@ class Scene:
     orchestrator: Orchestrator = field(init=False)
     rollouts: Rollouts = field(init=False)
     background: list[Callable[[], Coroutine[None, None, None]]] = field(default_factory=list)
+    night_ended: float | None = None
+    """Time at which the scene was built, if it has the demo's night before that."""
     alive: bool = False
     """True while a server runs the ``background`` tasks."""
 

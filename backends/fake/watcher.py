@@ -37,8 +37,6 @@ class FakeWatcher(FakeProgram):
         self._request = WatchRequest()
         self._request_changed = asyncio.Event()
         self._cpu_times: dict[str, int] = {}
-        """Cumulative CPU time of each container."""
-        self._busy = 0
         self._sockets: dict[str, SocketChanges] = {}
         self._round = 0
 
@@ -62,17 +60,7 @@ class FakeWatcher(FakeProgram):
 
     def _load(self, world: World) -> LoadReport:
         # The world's clock may be frozen, but container usage keeps changing.
-        at = time.monotonic()
-        node = world.nodes.get(self._node_id, {}).get("Description", {}).get("Resources", {})
-        cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))
-        containers = world.machine_of(self._node_id).containers
-        changed = {key[:ID_LENGTH]: usage(one, at) for key, one in containers.items() if one["State"]["Running"]}
-        gone = tuple(self._cpu_times.keys() - changed.keys())
-        self._busy += sum(one.cpu - self._cpu_times.get(id, one.cpu) for id, one in changed.items())
-        self._cpu_times = {id: one.cpu for id, one in changed.items()}
-        used = sum(one.memory for one in changed.values()) + 2 * _GIB
-        totals = NodeCounters(self._busy / 1e9, cores, memory, min(memory, used), 98 * _GIB, 37 * _GIB)
-        return LoadReport(at, self._request.load, 0.4, totals, changed, gone)
+        return load_report(world, self._node_id, time.monotonic(), self._request.load, self._cpu_times)
 
     def _traffic(self, world: World) -> TrafficReport:
         current = sockets(world, self._node_id, world.now())
@@ -91,6 +79,21 @@ class FakeWatcher(FakeProgram):
     def on_request(self, request: Obj) -> None:
         self._request = msgspec.convert(request, WatchRequest)
         self._request_changed.set()
+
+
+def load_report(world: World, node_id: str, at: float, interval: float, cpu_times: dict[str, int]) -> LoadReport:
+    """Returns a node's counters. Updates ``cpu_times``, the CPU time of each container and of the node (``""``)."""
+    node = world.nodes.get(node_id, {}).get("Description", {}).get("Resources", {})
+    cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))
+    containers = world.machine_of(node_id).containers
+    changed = {key[:ID_LENGTH]: usage(one, at) for key, one in containers.items() if one["State"]["Running"]}
+    busy = cpu_times.pop("", 0) + sum(one.cpu - cpu_times.get(id, one.cpu) for id, one in changed.items())
+    gone = tuple(cpu_times.keys() - changed.keys())
+    cpu_times.clear()
+    cpu_times |= {"": busy} | {id: one.cpu for id, one in changed.items()}
+    used = sum(one.memory for one in changed.values()) + 2 * _GIB
+    totals = NodeCounters(busy / 1e9, cores, memory, min(memory, used), 98 * _GIB, 37 * _GIB)
+    return LoadReport(at, interval, 0.4, totals, changed, gone)
 
 
 def usage(container: Obj, at: float) -> ContainerCounters:

@@ -50,6 +50,10 @@ class FakeHost:
     bus: Bus = field(default_factory=Bus)
     ahead: float = 0.0
     """Seconds by which the host's clock is ahead; affects the times in ``GET /info`` and in local events."""
+    booted: float = 0.0
+    """Time of the last boot; 0 if it was weeks ago."""
+    system_log: list[tuple[float, str, str]] = field(default_factory=list)
+    """(time, ``engine`` or ``kernel``, message)."""
 
 
 class World:

@@ -10,4 +10,6 @@ from backends.fake.scenes import demo
 from backends.fake.world import World
 
 #: Functions that build a scene, by the name that ``--scene`` accepts. The tests add their own.
-SCENARIOS: dict[str, Callable[[], Scene]] = {"demo": lambda: demo.scene(World(), live=True, faults=DEMO_FAULTS)}
+SCENARIOS: dict[str, Callable[[], Scene]] = {
+    "demo": lambda: demo.scene(World(), live=True, faults=DEMO_FAULTS, night=True)
+}

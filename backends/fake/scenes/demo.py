@@ -10,6 +10,7 @@ from backends.fake.bus import REPLAY
 from backends.fake.engine_json import Obj
 from backends.fake.scenario import Scene
 from backends.fake.scenes.demo_base import add_infrastructure
+from backends.fake.scenes.demo_night import add_night, emit_update
 from backends.fake.scenes.demo_revisions import add_revisions
 from backends.fake.scenes.demo_services import PERMISSION_DENIED, add_services, pinned
 from backends.fake.scenes.demo_tasks import populate
@@ -31,8 +32,13 @@ _UPDATES = (
 )
 
 
-def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = ()) -> Scene:
-    """Builds the simulated swarm for ``--demo``. With ``live``, simulated activity keeps changing it."""
+def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = (), night: bool = False) -> Scene:
+    """Builds the simulated swarm for ``--demo``. With ``live``, simulated activity keeps changing it.
+
+    ``night`` adds incidents to its past.
+    """
+    clock, started = world.now, world.now()
+    world.now = lambda: started  # the recording builds the same world again
     world.network_faults += faults
     add_infrastructure(world)
     add_services(world)
@@ -40,7 +46,12 @@ def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = ()) -> S
     add_revisions(world)
     world.failing = [("shop/worker:1.10", 126, PERMISSION_DENIED)]
     _history(world)
-    result = Scene(world, "manager-1")
+    if night:
+        add_night(world)
+    for host in world.hosts.values():
+        host.bus.buffer = deque(sorted(host.bus.buffer, key=lambda event: event["timeNano"]), REPLAY)
+    world.now = clock
+    result = Scene(world, "manager-1", night_ended=started if night else None)
     if live:
         script.start(result)
     return result
@@ -49,13 +60,11 @@ def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = ()) -> S
 def _history(world: World) -> None:
     """Adds half an hour of past Docker events to the simulated engines, for ``GET /events?since=``."""
     for ago, kind, name, attribute, old, new in _UPDATES:
-        changes = {key: value for key, value in ((f"{attribute}.old", old), (f"{attribute}.new", new)) if value}
-        world.emit_swarm(kind, "update", world.find(kind, name)["ID"], {"name": name, **changes}, ago)
+        emit_update(world, ago, kind, name, {attribute: (old, new)})
     world.emit_swarm("secret", "create", world.find("secret", "shop_db_v4")["ID"], {"name": "shop_db_v4"}, 669.0)
     for host in world.hosts.values():
         for container in host.containers.values():
             _container_history(world, host, container)
-        host.bus.buffer = deque(sorted(host.bus.buffer, key=lambda event: event["timeNano"]), REPLAY)
 
 
 def _container_history(world: World, host: FakeHost, container: Obj) -> None:
