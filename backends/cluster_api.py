@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from backends.model.node_reports import ProcessInfo
     from backends.model.routes import KnownRoutes
     from backends.probe.probes import NodeProbePool
-    from backends.traffic.connections import ConnectionTable
+    from backends.traffic.flow import Traffic
 
 
 class Nodes(Protocol):
@@ -172,7 +172,7 @@ class Cluster(Protocol):
         """The history of Docker events."""
 
     @property
-    def traffic(self) -> ConnectionTable:
+    def traffic(self) -> TrafficSource:
         """The containers' network connections, which are collected only on request.
 
         To request them, pass ``watch`` an ``Interest`` with ``traffic`` set.
@@ -243,6 +243,11 @@ class Cluster(Protocol):
 
     async def aclose(self) -> None:
         """Closes all connections. Never hangs."""
+
+
+class TrafficSource(Protocol):
+    def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:
+        """Returns the connections between services or, with ``tasks``, between their tasks."""
 
 
 class RouteSource(Protocol):

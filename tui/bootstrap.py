@@ -9,6 +9,7 @@ import contextlib
 import functools
 import logging
 import os
+import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -23,7 +24,7 @@ from tui import logfile
 from tui.frame.questions import QuestionQueue
 from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
-from tui.options import StartOptions, UsageError
+from tui.options import StartError, StartOptions, UsageError
 from tui.start.first_requests import FirstRequests, first_kinds
 from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup
@@ -79,9 +80,12 @@ class Composition:
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
         """Returns the session to start with, and whether to fall back to the demo if Docker does not respond.
 
-        Raises ``UsageError`` if a guard forbids ``--via-swarm`` for a context on the command line.
+        Raises ``UsageError`` if a guard forbids ``--via-swarm`` for a context on the command line, and
+        ``StartError`` if the file of ``--replay`` cannot be read.
         """
         options = self._options
+        if options.replay:
+            return _file_session(options), False
         if options.demo or options.scene:
             return self.demo(), False
         for name in options.other_contexts if options.via_swarm else ():
@@ -205,6 +209,16 @@ class Composition:
         )
 
 
+def _file_session(options: StartOptions) -> Session:
+    from tui.app.replay import file_session
+    from tui.text.clean import clean
+
+    try:
+        return file_session(options.replay, options.at, time.time())
+    except BackendError as error:
+        raise StartError(clean(f"{error} {error.hint}".strip())) from None
+
+
 def _demo_routes(cluster: Cluster) -> RouteSource:
     """Returns the provider of the simulated nodes' IP routing tables, imported lazily to keep startup fast."""
     from backends.fake.demo_routes import DemoRoutes
@@ -250,12 +264,11 @@ def run(options: StartOptions, startup: Startup) -> int:
     keymap, clashes = keymap_of(config)
     # Problems that force read-only mode come first.
     warnings = [str(problem) for problem in sorted(problems, key=lambda one: not one.guard)] + clashes
-    if not (options.demo or options.scene) and (
-        docker_problem := docker_config.load(os.environ, Path(folders.home())).problem
-    ):
+    without_engine = options.demo or options.scene or options.replay
+    if not without_engine and (docker_problem := docker_config.load(os.environ, Path(folders.home())).problem):
         warnings.append(docker_problem)
     warnings[: bool(config.readonly_reason)] = filter(None, [config.readonly_reason])
-    home_hint = "" if options.demo or options.scene else own_container.hint(own_container.HostResource.HOME)
+    home_hint = "" if without_engine else own_container.hint(own_container.HostResource.HOME)
     warnings += filter(None, [home_hint, log_problem])
     for problem in warnings:
         _log.warning("configuration: %s", problem)
@@ -272,6 +285,7 @@ def run(options: StartOptions, startup: Startup) -> int:
         other_contexts=options.other_contexts,
         problems=_startup_warnings(warnings),
         takeover=Takeover(startup),
+        at="" if options.replay else options.at,
     )
     composition.warn = lambda text: app.main.toast.add(text) if app.is_running else _log.warning(text)
     deadline = install_exit_deadline(app, skeleton, options)

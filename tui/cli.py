@@ -12,13 +12,13 @@ import warnings
 
 from backends import folders
 from tui.headless.failure import report_crash, report_failure
-from tui.options import COMMANDS, VERSION, StartOptions, UsageError, help_text, parse, show
+from tui.options import COMMANDS, VERSION, StartError, StartOptions, UsageError, help_text, parse, show
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Runs ``dnet-tui`` and returns the exit code.
 
-    The code is 1 after a crash or if the engine's address cannot be determined, and 2 for a usage error.
+    The code is 1 after a crash, or if the engine's address or the file to replay is unusable; 2 for a usage error.
     """
     # Libraries and child processes must use the same home directory, even in a systemd unit without HOME.
     os.environ["HOME"] = folders.home()
@@ -99,10 +99,10 @@ def _run(options: StartOptions) -> int:
         return run(options, startup)
     except KeyboardInterrupt:
         return 130
-    except UsageError as problem:
+    except (UsageError, StartError) as problem:
         skeleton.restore()
         sys.stderr.write(f"dnet-tui: {problem}\n")
-        return 2
+        return 2 if isinstance(problem, UsageError) else 1
     except Exception as crash:
         skeleton.restore()
         return report_crash(options, crash)

@@ -33,6 +33,8 @@ OPTIONS: tuple[Option, ...] = (
     ("--demo-if-none", "", "", "if no engine responds, show the error and start the demo"),
     ("--scene", "", "NAME", ""),
     ("--view", "-v", "NAME", "view to start in: " + ", ".join(tabs.names())),
+    ("--at", "", "TIME", "start in a replay of the recording, at a time such as 'yesterday 03:12'"),
+    ("--replay", "", "FILE", "replay a file from `dnet-tui snapshot`; needs no engine"),
     ("--readonly", "", "", "refuse every change"),
     (
         "--via-swarm",
@@ -118,6 +120,10 @@ class UsageError(Exception):
     """An invalid command line; the message is one sentence for the user."""
 
 
+class StartError(Exception):
+    """The UI cannot start; the message says why."""
+
+
 class StartOptions:
     """Parsed command-line options and subcommand arguments."""
 
@@ -130,6 +136,8 @@ class StartOptions:
         self.demo_if_none = False
         self.scene = ""
         self.view = ""
+        self.at = ""
+        self.replay = ""
         self.readonly = False
         self.via_swarm = False
         self.theme = ""
@@ -209,6 +217,19 @@ def check(options: StartOptions) -> None:
         raise UsageError("--host and --context both select an engine; use only one")
     if (options.demo or options.scene) and (options.host or options.context):
         raise UsageError("--demo uses its own cluster and cannot be combined with --host or --context")
+    if options.command and (options.at or options.replay):
+        raise UsageError(f"--at and --replay start the UI and cannot be combined with the command {options.command}")
+    if options.replay and (options.host or options.context or options.demo or options.scene or options.via_swarm):
+        raise UsageError("--replay uses no engine and cannot be combined with --host, --context, --demo or --via-swarm")
+    if options.at:
+        import time
+
+        from backends.time_input import parse_time
+
+        try:
+            parse_time(options.at, time.time())
+        except ValueError as error:
+            raise UsageError(f"--at {error}") from None
 
 
 def option_rows(options: tuple[Option, ...]) -> str:

@@ -62,6 +62,9 @@ class RenderContext:
     commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
     """Maps an object's key to the Docker command that recreates it, without secrets, and a note on omitted settings."""
 
+    replay: bool = False
+    """Whether the snapshot comes from a recording, so that data which it lacks will never arrive."""
+
     def hint(self, key: str) -> str:
         """Returns the key to show in a key hint: the default ``key``, or the key that the user has bound instead."""
         return self.keys.get(key, key)

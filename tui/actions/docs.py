@@ -50,6 +50,7 @@ _GROUPS: tuple[tuple[str, str], ...] = (
     ("Views", "Views"),
     ("Panes", "Panes"),
     ("List", "Lists"),
+    ("Replay", "Replay"),
     ("Program", "Program"),
 )
 

@@ -26,6 +26,7 @@ from tui.actions.network.traffic import TRAFFIC
 from tui.actions.opening import OPENING
 from tui.actions.program import PROGRAM
 from tui.actions.projects import PROJECTS
+from tui.actions.replay.actions import REPLAY
 from tui.actions.rollouts import ROLLOUTS
 from tui.actions.shell import SHELL
 from tui.actions.spec import ActionSpec
@@ -69,6 +70,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *DOCK,
     *MOVES,
     *PROGRAM,
+    *REPLAY,
     *FORM_KEYS,
     *PAGE_MODE_KEYS,
 )

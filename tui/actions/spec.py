@@ -27,6 +27,13 @@ class Ui(Protocol):
     def readonly(self) -> bool | str: ...
 
     @property
+    def is_replay(self) -> bool:
+        """Whether the cluster is a recording, shown at a past time."""
+
+    def resolve_time(self, text: str) -> float | None:
+        """Parses the argument of ``:at``; ``None`` means the live cluster. Raises ``ValueError``."""
+
+    @property
     def location(self) -> Location: ...
 
     @property

@@ -118,6 +118,7 @@ PAGES: tuple[ViewSpec, ...] = (
     _view("join", "machines that join the swarm"),
     _view("tokens", "join tokens, unlock key and settings of the swarm"),
     _view("unlock", "unlock a locked swarm"),
+    _view("differences", "what differs between a replayed time and now"),
     _view("help", "keys that work here"),
     _view("info", "engine and swarm information"),
     _view("drivers", "network drivers and the container network model"),
@@ -138,4 +139,4 @@ PAGE_IDS = frozenset(view.id for view in PAGES)
 #: IDs of the views that can move to the dock.
 DOCKABLE_IDS = frozenset({"logs", "events", "capture", "rollout"})
 #: IDs of the text pages, searchable with ``/``, ``n`` and ``N``.
-TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "all", "trace", "terminal"})
+TEXT_IDS = frozenset({"differences", "yaml", "logs", "describe", "inside", "layers", "why", "all", "trace", "terminal"})

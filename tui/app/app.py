@@ -71,10 +71,11 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         other_contexts: Sequence[str] = (),
         problems: Sequence[str] = (),
         takeover: Takeover | None = None,
+        at: str = "",
     ) -> None:
         """Creates the app with ``session`` on screen. The ``other_contexts`` are opened in the background.
 
-        ``problems`` are configuration warnings to show at startup.
+        ``problems`` are configuration warnings to show at startup. ``at`` is a time to replay, as the user typed it.
         """
         self.appearance = appearance or Appearance()
         super().__init__(ansi_color=self.appearance.choice.ansi)
@@ -87,7 +88,7 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         self.exit_callback: Callable[[int], None] | None = None
         """Called with the exit code as soon as the program starts to exit."""
         self._takeover = takeover
-        self._problems = problems
+        self._problems, self._at = problems, at
         self._errors = 0
         self.main = MainScreen(self, keymap)
         self.clusters = OpenClusters(self, session, start, others=other_contexts, demo_if_none=demo_if_none)
@@ -165,6 +166,8 @@ class DnetApp(TerminalApp, inherit_bindings=False):
             await first.start()
         if self._takeover is not None:
             first.start_task(self._take_over(self._takeover, first), "startup")
+        if self._at:
+            self.call_after_refresh(first.call, "replay-at", self._at)
         self.set_timer(STARTUP_DELAY, _finish_startup)
 
     async def _take_over(self, takeover: Takeover, first: Workspace) -> None:

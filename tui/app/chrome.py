@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from backends.model import Kind, LinkState
-from tui.actions.keys.footer import footer, only_kind
+from tui.actions.keys.footer import footer, only_kind, replay_keys
+from tui.actions.replay.refusals import replay_refusal
 from tui.actions.views import VIEWS
 from tui.bridge import Frame
 from tui.frame import states
@@ -127,19 +128,24 @@ class Chrome:
         page = workspace.page
         if not page.is_attached:
             return  # its cluster has just been opened
-        own = workspace.filter_input.footer() if workspace.filter_input.active else page.footer(workspace.size.width)
+        first: Line = ()
+        without, width = page.idle_actions, workspace.size.width
+        if workspace.session.replay is not None and not (workspace.filter_input.active or page.typing):
+            first = replay_keys(workspace.keymap, width, is_file=workspace.session.replay.is_file)
+            without |= {action.id for action in workspace.keymap.actions if replay_refusal(action)}
+        elif states.state_of(workspace.ctx.snapshot) is LinkState.STALE:
+            # The reconnect key comes first; the other keys keep working on cached data.
+            first = line(" ", hints.keys((workspace.keymap.key("refresh"), "retry now")), "  ")
+        lead = first if workspace.is_replay else ()
+        own = (
+            workspace.filter_input.footer() if workspace.filter_input.active else page.footer(width - line_width(lead))
+        )
         if own is not None:
-            self.footer_bar.show([BarItem(own)], base="on_surf")
+            self.footer_bar.show([*_clickable(lead), BarItem(own)], base="on_surf")
             return
         context = workspace.context()
         kind = context.target.kind if context.target else only_kind(context.location.view, context.snapshot)
-        width = workspace.size.width
-        first: Line = ()
-        if states.state_of(workspace.ctx.snapshot) is LinkState.STALE:
-            # The reconnect key comes first; the other keys keep working on cached data.
-            first = line(" ", hints.keys((workspace.keymap.key("refresh"), "retry now")), "  ")
-            width -= sum(len(text) for text, _ in first)
-        row = footer(workspace.keymap, context, width, kind=kind, pane=page.pane, without=page.idle_actions)
+        row = footer(workspace.keymap, context, width - line_width(first), kind=kind, pane=page.pane, without=without)
         self.footer_bar.show(_clickable((*first, *row)), base="on_surf")
 
 

@@ -79,6 +79,21 @@ class OpenClusters:
         if origin.cluster.snapshot.engine is None and origin.cluster.snapshot.link.problem:
             self._close(origin)
 
+    def open_replay(self, live: Workspace, session: Session, start: Location) -> None:
+        """Adds a replay of ``live``'s cluster, and shows it unless the user has switched to another cluster."""
+        workspace = self._mount(session, self.all.index(live) + 1, start)
+        assert workspace.replay is not None
+        workspace.replay.live = live
+        if live.on_screen:
+            self.show(workspace)
+
+    def replay_of(self, live: Workspace) -> Workspace | None:
+        return next((other for other in self.all if other.replay is not None and other.replay.live is live), None)
+
+    def close_replay(self, workspace: Workspace, live: Workspace) -> None:
+        self.show(live)
+        self._close(workspace)
+
     def falls_back_to_demo(self, workspace: Workspace) -> bool:
         """Implements ``--demo-if-none``. Returns whether ``workspace`` has just been replaced by the demo."""
         link = workspace.cluster.snapshot.link
@@ -110,10 +125,11 @@ class OpenClusters:
         self._unsubscribe[workspace] = workspace.cluster.subscribe(lambda changes: self._changed(workspace, changes))
         return workspace
 
-    def _mount(self, session: Session, position: int) -> Workspace:
-        """Adds a workspace in the background, at the view that is on screen if that is a list."""
+    def _mount(self, session: Session, position: int, start: Location | None = None) -> Workspace:
+        """Adds a workspace in the background: at ``start``, or at the view that is on screen if that is a list."""
         view, screen = self.current.nav.location.view, self._app.main
-        workspace = self._add(session, self._start if view in {*PAGE_IDS, "contexts"} else Location(view), position)
+        start = start or (self._start if view in {*PAGE_IDS, "contexts"} else Location(view))
+        workspace = self._add(session, start, position)
         workspace.pages.display = False
         workspace.bridge.pause()
         screen.mount(workspace.pages, before=screen.chrome.footer_bar)
@@ -150,11 +166,15 @@ class OpenClusters:
         workspace = self.current
 
         def close() -> None:
+            if (replay := self.replay_of(workspace)) is not None:
+                self._close(replay)
             self.show_next()
             self._close(workspace)
             self.current.show_message(f"closed {workspace.session.context}")
 
-        if len(self.all) == 1:
+        if workspace.replay is not None and workspace.replay.live is not None:
+            workspace.replay.leave()
+        elif len(self.all) == 1 + (self.replay_of(workspace) is not None):
             workspace.hint(f"this is the only open cluster; {workspace.keymap.quit_hint()}")
         else:
             confirm_leaving(workspace, [workspace], close, quitting=False)

@@ -11,6 +11,7 @@ from backends.model import Key, Kind
 from backends.state.wording import listing
 from tui.actions.keys.keymap import availability
 from tui.actions.registry import CALLED
+from tui.actions.replay.refusals import replay_refusal
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.details.objects import is_connected, name_of
 
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
 
 #: Actions after which typed keys are meant for a shell.
 SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec", "shell.copy")
+#: What a replay steps by.
+_UNITS = ("event", "minute")
 
 
 def press(workspace: Workspace, key: str) -> None:
@@ -36,7 +39,8 @@ def press(workspace: Workspace, key: str) -> None:
 def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext) -> None:
     """Runs an action, or tells the user why it is not available. Errors are shown, never raised."""
     if refusal := _refusal(workspace, action, context):
-        (workspace.show_toast if action.changes else workspace.hint)(f"{action.title}: {refusal}")
+        is_long = action.changes or (workspace.is_replay and replay_refusal(action))
+        (workspace.show_toast if is_long else workspace.hint)(f"{action.title}: {refusal}")
     elif not (action.changes and workspace.defer_until_confirmed(lambda: run_action(workspace, action, context))):
         try:
             result = action.run(context)
@@ -182,6 +186,29 @@ def _session(workspace: Workspace, id: str, *, close: bool) -> None:
             return
 
 
+def _replay_at(workspace: Workspace, *words: str) -> None:
+    if not words:
+        workspace.edit_command("at ")
+    elif (at := workspace.resolve_time(" ".join(words))) is not None:
+        workspace.replay_at(at)
+    elif workspace.replay is not None:
+        workspace.replay.leave()
+    else:
+        workspace.hint("this is the live cluster")
+
+
+def _toggle_replay(workspace: Workspace) -> None:
+    if workspace.replay is None:
+        workspace.edit_command("at ")
+    else:
+        workspace.replay.leave()
+
+
+def _step(name: str, workspace: Workspace) -> None:
+    if workspace.replay is not None:
+        workspace.replay.step(name)
+
+
 #: Handlers that work on every page. Each takes the workspace and the action's arguments.
 _HANDLERS: dict[str, Callable[..., None]] = {
     "detail-size": lambda workspace: workspace.screen.resize_detail(),
@@ -203,6 +230,9 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "copy-files": _copy_files,
     "question": lambda workspace: workspace.prompts.open_next(),
     "alarm-go": _go_to_alarm,
+    "replay-at": _replay_at,
+    "replay-toggle": _toggle_replay,
+    **{f"replay-{way}-{unit}": partial(_step, f"{way}-{unit}") for way in ("previous", "next") for unit in _UNITS},
     "session-open": partial(_session, close=False),
     "session-close": partial(_session, close=True),
 }

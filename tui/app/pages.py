@@ -98,7 +98,7 @@ class PageHost(PlannedWidget):
 
     def back(self) -> None:
         """Does the first of these that applies: leave the detail pane, clear the filter, turn off the problems-only
-        filter, unmark the marked rows, or go up to the parent page.
+        filter, unmark the marked rows, go up to the parent page, or leave the replay.
         """
         workspace, page, current = self._workspace, self.page, self.location
         if page.pane == "detail":
@@ -118,7 +118,11 @@ class PageHost(PlannedWidget):
             if (parent := self.nav.parent()) is not None:
                 self.nav.go_up(parent)
                 self._show_location()
-            elif not workspace.screen.toast.dismissed:
+            elif workspace.screen.toast.dismissed:
+                pass
+            elif workspace.replay is not None and workspace.replay.live is not None:
+                workspace.replay.leave()
+            else:
                 workspace.hint(f"already at the top level; {workspace.keymap.quit_hint()}")
 
     def walk(self, step: int) -> None:

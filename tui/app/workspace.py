@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import logging
 import os
+import time
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -19,6 +20,7 @@ from backends import own_container
 from backends.api import ExecRequest, Interest
 from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, Snapshot, Task
+from tui.actions.replay.refusals import NO_CHANGES, VIEWS_REFUSED
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.app import dispatch
 from tui.app.command.pane import CommandPane
@@ -53,6 +55,7 @@ if TYPE_CHECKING:
     from tui.app.dock import Dock
     from tui.app.drift import DriftReader
     from tui.app.reaching import NodeReach
+    from tui.app.replay import ReplayControls
     from tui.emulation.shell import Shell
     from tui.logs.last_lines import LastLinesReader
     from tui.screens.change.flow import ChangeFlow
@@ -79,7 +82,8 @@ class Workspace:
         self.app, self.screen, self.settings = app, app.main, app.session_factory
         self.keymap, self.input_guard = app.main.keymap, app.main.input_guard
         self.session, self.cluster, self.readonly = session, session.cluster, session.readonly
-        self.ctx = RenderContext(self.cluster.snapshot, session.clock())
+        self.is_replay = session.replay is not None
+        self.ctx = RenderContext(self.cluster.snapshot, session.clock(), replay=self.is_replay)
         self.first_snapshot: Snapshot | None = None
         """The snapshot of the first paint, which is shown until ``start`` is called."""
         self.pages = PageHost(self, start)
@@ -114,6 +118,9 @@ class Workspace:
         """IDs of the services whose tasks a shell is waiting for."""
         self.searched: frozenset[Kind] = frozenset()
         """Kinds to list on all nodes whatever the page shows, while a typed name is being looked up."""
+        self.compared: frozenset[Kind] = frozenset()
+        """Kinds to keep up to date while a replay lists its differences from this cluster."""
+        self._opening_replay: asyncio.Task[None] | None = None
         self._failover = ""
         self._on_shown = session.on_shown
 
@@ -131,10 +138,22 @@ class Workspace:
 
         return NodeReach(self, self.cluster.nodes) if self.cluster.nodes is not None else None
 
+    @cached_property
+    def replay(self) -> ReplayControls | None:
+        if self.session.replay is None:
+            return None
+        from tui.app.replay import ReplayControls
+
+        return ReplayControls(self, self.session.replay)
+
     @property
     def alarms(self) -> AlarmWatcher:
         from tui.app.alarms import AlarmWatcher
 
+        if self._alarms is None and self.is_replay:
+            from tui.app.replay import RecordedAlarms
+
+            self._alarms = RecordedAlarms(self)
         self._alarms = self._alarms or AlarmWatcher(self)
         return self._alarms
 
@@ -186,6 +205,9 @@ class Workspace:
         self._start_timer = self.app.set_timer(STARTUP_DELAY, self._after_start)
         if reason := states.demo_reason(self.session):
             self.show_toast(reason, "warn")
+        if self.replay is not None:
+            self.seen_events = self.cluster.events.total
+            self.replay.report_miss()
 
     def _report_failover(self, _: Changes) -> None:
         """Tells the user that another manager is in use now, even while this cluster is in the background."""
@@ -305,6 +327,7 @@ class Workspace:
             traffic=self.traffic,
             last_logs=self._last_logs.by_task if self._last_logs else {},
             drift=self._drift.by_stack if self._drift else {},
+            replay=self.is_replay,
         )
 
     @property
@@ -362,7 +385,7 @@ class Workspace:
         if self._dock and self.on_screen:
             interest = self._dock.with_needs(interest)
         # A forward follows its container's replacement.
-        kinds = self.searched | ({Kind.CONTAINER} if self.forward_count else set())
+        kinds = self.searched | self.compared | ({Kind.CONTAINER} if self.forward_count else set())
         interest = interest.merged(Interest(kinds, self.located))
         if self._alarms:
             interest = self._alarms.with_needs(interest)
@@ -376,7 +399,7 @@ class Workspace:
         location, snapshot = self.nav.location, self.cluster.snapshot
         if location.view in ("stacks", "revisions", "describe") and self.on_screen and not self.is_closed:
             shown = [key.id for key in location.scope[-1:] if key.kind is Kind.STACK]
-            if self._drift is None and snapshot.own_configs:
+            if self._drift is None and snapshot.own_configs and not self.is_replay:
                 from tui.app.drift import DriftReader
 
                 self._drift = DriftReader(self)
@@ -394,7 +417,8 @@ class Workspace:
         if (task := described_failure(key, self.cluster.snapshot)) is not None:
             from tui.logs.last_lines import LastLinesReader
 
-            self._last_logs = self._last_logs or LastLinesReader(self.cluster, self._on_last_logs)
+            fetch = self.replay.last_lines if self.replay is not None else None
+            self._last_logs = self._last_logs or LastLinesReader(self.cluster, self._on_last_logs, fetch)
             self._last_logs.request(task)
 
     def _on_last_logs(self, task: Task) -> None:
@@ -449,6 +473,8 @@ class Workspace:
         return self.shell_with_keys is None and (origin is None or origin.number == self.input_guard.count)
 
     def go(self, location: Location, *, replace: bool = False) -> None:
+        if self._refuses(VIEWS_REFUSED.get(location.view, "")):
+            return
         docked = self._docked_page if self._user_navigates else None
         if docked is not None and replace and location.view == docked.location.view:
             self.dock.show_in(self.dock.current, location)
@@ -481,6 +507,34 @@ class Workspace:
         if self.on_screen:
             self.screen.toast.fit()
             self.screen.chrome.footer()
+
+    # Replay
+
+    def replay_at(self, at: float, key: Key | None = None) -> None:
+        """Shows the cluster as it was at ``at``, at the row of ``key`` if given; or says why that is not possible."""
+        from tui.app.replay import open_replay
+
+        if self.replay is not None:
+            self.replay.go_to(at, key)
+        elif self._opening_replay is None or self._opening_replay.done():
+            self._opening_replay = self.start_task(open_replay(self, at, key), "Replay")
+
+    def resolve_time(self, text: str) -> float | None:
+        from backends.replay.periods import resolve_time
+
+        replay = self.replay
+        if text.strip().lower() == "now" and (replay is None or replay.live is not None):
+            return None
+        if replay is None:
+            return resolve_time(text, self.session.clock())
+        now = replay.live.session.clock() if replay.live is not None else time.time()
+        return resolve_time(text, now, replay.cluster.spans, self.session.clock(), file=replay.live is None)
+
+    def _refuses(self, reason: str) -> bool:
+        """Shows ``reason`` in a replay. This stops what reaches the workspace without an action that is refused."""
+        if self.is_replay and reason:
+            self.show_toast(f"{reason[0].upper()}{reason[1:]}.")
+        return self.is_replay and bool(reason)
 
     # Input
 
@@ -548,7 +602,7 @@ class Workspace:
 
     def labelled(self, text: str) -> str:
         """Returns ``text``, prefixed with this cluster's name if several clusters are open."""
-        alone = len(self.app.clusters.all) == 1 and self.on_screen
+        alone = (len(self.app.clusters.all) == 1 or self.is_replay) and self.on_screen
         return text if alone else f"{self.session.context}: {text}"
 
     def show_toast(self, text: str, tone: str = "err", *, replace: bool = False) -> None:
@@ -625,12 +679,14 @@ class Workspace:
             self.hint("cancelled, nothing was changed")
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        self.change_flow.lines(lines, targets, typed, dry)
+        if not self._refuses(NO_CHANGES):
+            self.change_flow.lines(lines, targets, typed, dry)
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
         from tui.app.dialogs import open_prompt
 
-        open_prompt(self, what, keys, label)
+        if not self._refuses(NO_CHANGES):
+            open_prompt(self, what, keys, label)
 
     def start_task(self, work: Coroutine[Any, Any, None], what: str = "task") -> asyncio.Task[None]:
         task = asyncio.create_task(work, name=what)
@@ -646,7 +702,8 @@ class Workspace:
     # Shells and other programs
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
-        self.shells.run(key, request, one_off=one_off)
+        if not self._refuses(NO_CHANGES):
+            self.shells.run(key, request, one_off=one_off)
 
     @property
     def all_shells(self) -> Sequence[Shell]:

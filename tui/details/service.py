@@ -97,7 +97,7 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     snapshot = sheet.ctx.snapshot
     if listed_tasks(service, snapshot) is None:
         sheet.head("Replicas")
-        sheet.text(_loading())
+        sheet.text(_loading(sheet.ctx))
         return
     if not h.slots:
         sheet.head("Replicas", "none")
@@ -117,7 +117,9 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     sheet.more(len(h.slots) - len(shown))
 
 
-def _loading() -> Line:
+def _loading(ctx: RenderContext) -> Line:
+    if ctx.replay:
+        return (("? tasks not recorded", "muted"),)
     return ((f"{sym('changing')} loading tasks", "chg"),)
 
 
@@ -289,7 +291,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         node_name = ctx.snapshot.node_name(slot.node_id) if slot.node_id else status
         slots.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
     unread = listed_tasks(service, ctx.snapshot) is None
-    rows.append(one_row("replicas", _loading() if unread else spaced(*slots), cells=cells))
+    rows.append(one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells))
     if load := load_row(ctx, service.key, cells):
         rows.append(load)
     vips = {v.network_id: host(v.address) for v in service.virtual_ips}

@@ -16,7 +16,7 @@ from tui.frame import states
 from tui.frame.states import state_of
 from tui.frame.tally import Counts, by_class
 from tui.render import RenderContext
-from tui.text.ago import duration, ordinal, plural
+from tui.text.ago import date_time, duration, ordinal, plural
 from tui.text.bar import BarItem
 from tui.text.fit import cut_text, line_width
 from tui.text.span import Line, Span, line
@@ -42,6 +42,7 @@ class Banner(Struct, frozen=True):
     mark: Mark
     readonly: bool | str
     demo: bool = False
+    replay: None = None
 
 
 class ClusterTab(Struct, frozen=True):
@@ -79,6 +80,8 @@ def header(
     """
     wide = width >= WIDE_HEADER
     gap = "   " if wide else "  "
+    if session.replay is not None:
+        return _replay_header(ctx, session, counts, wide)
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
     badges = [BarItem(chip) for chip in chips(session, short=not wide)]
     if clusters:
@@ -106,6 +109,19 @@ def header(
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
         right = [*_pending_items(ctx, wide, short=True), status]
     return Header(tuple(left), tuple(right), base)
+
+
+def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> Header:
+    """Starts with the replayed time in reverse video, so that no terminal can make it look like a live cluster."""
+    badge = line((f" << REPLAY  {date_time(ctx.now)} ", "onaccent on_chg bold"), " ")
+    name = cut_text(session.context.removesuffix(" (replay)"), _MAX_NAME if wide else 12, "m")
+    left = [BarItem(badge), *map(BarItem, chips(session, short=not wide))]
+    if wide or not session.demo:
+        left.append(BarItem(line((name, "strong bold"), "   " if wide else "  ")))
+    left += _cluster_summary(ctx, session, counts, wide)
+    source = cut_text(session.endpoint, _MAX_NAME, "m") if session.replay and session.replay.is_file else "recording"
+    status = line((f" {source}, " if wide else " ", "muted"), ("not live", "chg bold"), " ")
+    return Header(tuple(left), (BarItem(status, drop_order=_PROBLEM - 1),), "on_replaybar")
 
 
 def worst_state(snapshot: Snapshot, now: float) -> str:
@@ -186,7 +202,7 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
         out.append(line((" STAGE " if short else " STAGING ", "strong on_stagebg bold"), " "))
     if isinstance(session.readonly, str):
         out.append(line((" CONFIG " if short else " INVALID CONFIG ", "onaccent on_err bold"), " "))
-    if session.readonly:
+    if session.readonly and session.replay is None:
         out.append(line((" R/O " if short else " READ-ONLY ", "text bold reverse"), " "))
     return out
 

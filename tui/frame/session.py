@@ -17,6 +17,7 @@ from tui.look.tokens import ColorMode
 if TYPE_CHECKING:
     from backends.cluster_api import HostConnector
     from backends.recording.api import RecordedHistory
+    from backends.replay.cluster import ReplayCluster
 
     # Imported when the first command is typed.
     from tui.actions.line.history import CommandHistory
@@ -62,6 +63,9 @@ class Session:
     """Called once the first list is on screen, when expensive loading can start."""
     open_recording: Callable[[], RecordedHistory | None] = lambda: None
     """Opens the cluster's recording, if there is one. It blocks, and may raise ``BackendError``; close the result."""
+
+    replay: ReplayCluster | None = None
+    """The same object as ``cluster`` if the session shows a recording."""
 
     @property
     def id(self) -> str:

@@ -12,14 +12,14 @@ from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
-from backends.state.wording import times
+from backends.state.wording import listing, times
 from tui import tabs
 from tui.render import RenderContext
 from tui.text import hints
 from tui.text.ago import clock, duration, plural
 from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
-from tui.text.symbols import sym
+from tui.text.symbols import bullet, sym
 
 if TYPE_CHECKING:
     from tui.frame.session import Session
@@ -116,6 +116,12 @@ def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
         listed = any(kind in ctx.snapshot.listed for kind in _KINDS_OF.get(view, ()))
         return () if listed else no_quorum(ctx, width)
     return not_a_manager(ctx, view, width)
+
+
+def not_recorded(ctx: RenderContext, kinds: Set[Kind]) -> tuple[Line, ...]:
+    """Returns the message for a list in a replay whose ``kinds`` of object the recording lacks."""
+    missing = listing([f"{kind.value}s" for kind in Kind if kind in kinds and kind not in ctx.snapshot.listed])
+    return (BLANK, line("  ", bullet("unknown"), (f"Not recorded at this time: {missing}.", "strong bold")))
 
 
 def leaderless(snapshot: Snapshot, view: str) -> bool:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
+from functools import partial
 from types import MappingProxyType
 
 from backends.api import ENGINE, LogBatch, LogOptions
@@ -29,9 +30,17 @@ _OPTIONS = LogOptions(follow=False, tail=LOG_LINES)
 class LastLinesReader:
     """Fetches the last log lines of tasks in the background, and caches them by task ID."""
 
-    def __init__(self, cluster: Cluster, on_loaded: Callable[[Task], None]) -> None:
-        """``on_loaded`` is called with a swarm task once that task's last log lines have been fetched."""
-        self._cluster, self._on_loaded = cluster, on_loaded
+    def __init__(
+        self,
+        cluster: Cluster,
+        on_loaded: Callable[[Task], None],
+        fetch: Callable[[Task], Awaitable[LastLogLines]] | None = None,
+    ) -> None:
+        """``on_loaded`` is called with a swarm task once that task's last log lines have been fetched.
+
+        ``fetch`` replaces the requests to the engines.
+        """
+        self._fetch, self._on_loaded = fetch or partial(fetch_last_lines, cluster), on_loaded
         self.by_task: Mapping[str, LastLogLines] = MappingProxyType({})
         """Last log lines by task ID; the mapping is replaced on each update."""
         self._running: set[asyncio.Task[None]] = set()
@@ -54,7 +63,7 @@ class LastLinesReader:
         self.by_task = MappingProxyType({**cached, task.id: tail})
 
     async def _read(self, task: Task) -> None:
-        self._store(task, await fetch_last_lines(self._cluster, task))
+        self._store(task, await self._fetch(task))
         self._on_loaded(task)
 
 
@@ -84,6 +93,17 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
         why = await unreadable(cluster, task.key)
         return LastLogLines(problem=why.reason if why else "")
     return tail
+
+
+async def recorded_lines(read: Awaitable[Sequence[str] | None]) -> LastLogLines:
+    """Formats the last lines that a recording has of a task."""
+    try:
+        lines = await read
+    except BackendError as error:
+        return LastLogLines(problem=f"its log cannot be read: {error}")
+    if lines is None:
+        return LastLogLines(problem="its log was not recorded")
+    return LastLogLines(tuple(map(_shown, lines[-LOG_LINES:])))
 
 
 async def _read_tail(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) -> LastLogLines:

@@ -30,6 +30,7 @@ PAGES: dict[str, str] = {
     "layers": "tui.screens.pages.layers:LayersPage",
     "yaml": "tui.screens.pages.yaml:YamlPage",
     "logs": "tui.screens.pages.logs:LogsPage",
+    "differences": "tui.screens.pages.differences:DifferencesPage",
     "help": "tui.screens.pages.help:HelpPage",
     "info": "tui.screens.pages.info:InfoPage",
     "all": "tui.screens.pages.all:AllPage",

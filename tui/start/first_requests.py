@@ -41,7 +41,7 @@ def first_kinds(view: str) -> set[str]:
 
 def send_first_requests(options: StartOptions, kinds: set[str] | None = None) -> FirstRequests | None:
     """Starts fetching the first screen's data without waiting for it. Works only over a Unix socket."""
-    if options.demo or options.scene:
+    if options.demo or options.scene or options.replay:
         return None
     try:
         spec = resolve(options.host or None, options.context or None, os.environ, Path(folders.home()))

@@ -151,7 +151,7 @@ def frame(
     view = options.view or "overview"
 
     out = ["\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h", ink("bg", "text"), "\x1b[2J\x1b[H"]
-    head, status = _context(options, environ), f"{dot} connecting "
+    head, status = _context(options, environ), f"{dot} {'opening' if options.replay else 'connecting'} "
     out.append(_row(1, width, ink("surf", "text")))
     out += [" ", ink("surf", "accent", bold=True), "dnet", ink("surf", "text"), "  "]
     for text, token in head:
@@ -188,6 +188,8 @@ def frame(
 
 def _context(options: StartOptions, environ: dict[str, str]) -> list[tuple[str, str]]:
     """Returns the header text that names the engine being contacted, as (text, colour name) pairs."""
+    if options.replay:
+        return [(" REPLAY ", "chg"), (" " + _safe(os.path.basename(options.replay)), "text")]
     if options.demo:
         return [(" DEMO ", "accent"), (" demo", "strong")]
     where = options.context or environ.get("DOCKER_CONTEXT", "")

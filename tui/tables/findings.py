@@ -118,7 +118,7 @@ def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
         and (service.running < service.desired or len(snapshot.services) <= MAX_SERVICES)
         for service in pending
     ):
-        if problem := snapshot.manager_problem or snapshot.link.problem:
+        if problem := snapshot.manager_problem or snapshot.link.problem or ctx.replay * "They were not recorded.":
             return "The services' tasks have not been checked.", problem
         return "Checking…", "Loading the services' tasks."
     if not snapshot.in_swarm or snapshot.is_manager:

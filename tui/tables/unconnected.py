@@ -77,6 +77,7 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
         )
         any_up = any(node.state != "down" and node.name in never for node in snapshot.nodes.values())
         state = "not connected" + (" yet" if ctx.ssh_enabled else ", SSH is off" if any_up else "")
+        state = "not recorded" if ctx.replay else state
         out.append(cut_line((("? ", "muted"), (f"{state}: {names}", "muted")), cells))
     return out
 

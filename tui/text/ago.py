@@ -69,7 +69,14 @@ def clock(when: float | None, now: float, zone: tzinfo | None = None) -> str:
     return f"{then.year} {_MONTHS[then.month - 1]} {then.day:>2}"
 
 
+def date_time(when: float) -> str:
+    """Formats a local time in full: ``Sat 2026-01-31 14:32:07``."""
+    then = _to_datetime(when, None)
+    return f"{_WEEKDAYS[then.weekday()]} {then:%Y-%m-%d %H:%M:%S}"
+
+
 #: English regardless of locale, like the rest of the UI.
+_WEEKDAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 
 

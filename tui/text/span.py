@@ -27,7 +27,7 @@ BLANK: Line = ()
 TOKENS = frozenset(
     {"bg", "surf", "raised", "field", "fieldf", "sel", "selx", "shade", "line", "text", "strong", "muted", "faint"}
     | {"accent", "onaccent", "ok", "chg", "warn", "err", "off", "errbg", "prodbg", "prodbar", "stagebg"}
-    | {"term", "r1", "r2", "r3", "r4", "r5", "r6"}
+    | {"replaybar", "term", "r1", "r2", "r3", "r4", "r5", "r6"}
 )
 ATTRIBUTES = frozenset({"bold", "dim", "italic", "underline", "reverse", "strike"})
 

@@ -28,6 +28,7 @@ from backends.model import (
     Task,
     Volume,
 )
+from backends.time_input import parse_time
 from tui.actions.exec_targets import ExecTarget
 from tui.actions.spec import ActionContext
 from tui.forms.registry import form
@@ -114,12 +115,16 @@ class FakeUi:
 
     location: Location = field(default_factory=lambda: Location("services"))
     readonly: bool | str = False
+    is_replay: bool = False
     on_detail: bool = False
     calls: list[tuple[Any, ...]] = field(default_factory=list)
 
     @property
     def cluster(self) -> Cluster:
         return cast(Cluster, _Cluster())
+
+    def resolve_time(self, text: str) -> float | None:
+        return parse_time(text, 1_700_000_000.0)
 
     def is_edit_form(self, name: str) -> bool:
         return form(name).edits

@@ -74,6 +74,23 @@ def footer(
     return (*left, (" " * pad, ""), *right) if pad > 0 else tuple(left)
 
 
+def replay_keys(keymap: Keymap, width: int, *, is_file: bool) -> Line:
+    """Renders the keys of a replay, which come first in every footer."""
+    wide = width >= _WIDE
+    groups = {
+        "event": ("previous-event", "next-event"),
+        "minute": ("previous-minute", "next-minute"),
+        "differences" if wide else "diff": ("differences",),
+        "end" if is_file else "live": ("toggle",),
+    }
+    row: list[Span] = []
+    for label, names in groups.items():
+        if keys := [key for name in names if (key := keymap.key(f"replay.{name}"))]:
+            row += [span for key in keys for span in ((" ", ""), (key, "strong bold"))]
+            row += [(f" {label}", "muted"), ("  " if wide else " ", "")]
+    return tuple(row)
+
+
 def mode_footer(
     keymap: Keymap,
     context: ActionContext,

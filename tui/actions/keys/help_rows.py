@@ -55,6 +55,8 @@ SHARED_ROWS: tuple[tuple[tuple[str, ...], str], ...] = (
     (("move.page-down", "move.page-up"), "page down, up"),
     (("move.left", "move.right"), "columns left, right"),
     (("history.back", "history.forward"), "previous, next view"),
+    (("replay.previous-event", "replay.next-event"), "previous, next event"),
+    (("replay.previous-minute", "replay.next-minute"), "previous, next minute"),
     (("page.next", "page.previous"), "next, previous match"),
     (("pane.next", "pane.previous"), "next, previous pane"),
     (("form.next", "form.previous"), "next, previous field"),

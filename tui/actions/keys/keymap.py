@@ -13,6 +13,7 @@ from backends.state.wording import listing
 from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, PREFIX, ModeKeys, is_typed, modes_overlap
 from tui.actions.keys.names import control_character, display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
+from tui.actions.replay.refusals import replay_refusal
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
 from tui.details.objects import name_of
@@ -41,6 +42,8 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
 
     Actions rely on this to enforce read-only mode, and to reject several selected rows if they can handle only one.
     """
+    if context.ui.is_replay and (refusal := replay_refusal(action)):
+        return refusal
     targets = context.targets if action.kinds else ()
     if action.kinds and not targets:
         return context.no_target_reason

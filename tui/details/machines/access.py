@@ -228,6 +228,8 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
     def row(symbol: str, why: str) -> Line:
         return line(bullet(symbol), (f"{node.name}  ", "err" if symbol == "fail" else ""), why)
 
+    if ctx.replay and (link is None or link.state is not LinkState.STALE):
+        return 1, row("unknown", f"not recorded: {_as_clause(link.problem if link else '') or 'not connected'}"), ()
     if link is None:
         return 4, row("unknown", "not connected yet"), ()
     problem = access_status.problem if access_status is not None else None
@@ -251,7 +253,7 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
         verb = "is" if cached.startswith("1 ") else "are"
         old = f" Its {cached}, as of {clock(when, ctx.now)}, {verb} dimmed." if cached else ""
         since = duration(int(max(0.0, ctx.now - when)))
-        return 2, row("unknown", f"no response for {since}.{old}"), ctx.key_hint("t", "retry now")
+        return 2, row("unknown", f"no response for {since}.{old}"), () if ctx.replay else ctx.key_hint("t", "retry now")
     why = _as_clause(str(problem or link.problem) or "no response")
     return 1, row("fail", f"unreachable: {why}"), ctx.key_hint("t", "retry")
 

@@ -72,7 +72,7 @@ class AlarmsPage(ListPage):
         """Returns the position of each pane. The alarm rules go below the list of alarms if there is room for both."""
         regions = super().regions(width, height)
         area = regions.get("list")
-        if area is not None and self.is_attached:
+        if area is not None and self.is_attached and self.ui.session.replay is None:  # rules are not recorded
             rows = len(rules_lines(self.ui.alarms.state, area.width - 4))
             if area.height - rows - 1 >= _MIN_LIST_ROWS:
                 top = area.bottom - rows

@@ -14,11 +14,11 @@ from tui.details.describe import describe
 from tui.details.machines.access import is_blocked, missing_line
 from tui.details.objects import name_of
 from tui.details.storage import content_rows
-from tui.frame.states import connecting
+from tui.frame.states import connecting, not_recorded
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.equivalent import CommandReader, copy_command
-from tui.screens.pages.facts import GONE, InspectPage
+from tui.screens.pages.facts import ABSENT, GONE, InspectPage
 from tui.text.span import BLANK, Line
 
 #: Kinds that are listed only while something on screen needs them.
@@ -71,8 +71,8 @@ class DescribePage(InspectPage):
             _, why, hint = missing_line(node, ctx, "")
             return (BLANK, why, BLANK, hint)
         if key.kind in _LISTED and not self._is_fully_listed(ctx, key.kind):
-            return (BLANK, connecting(ctx, self.ui.session))
-        return GONE
+            return not_recorded(ctx, {key.kind}) if ctx.replay else (BLANK, connecting(ctx, self.ui.session))
+        return ABSENT if ctx.replay else GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
         """Returns whether the list of ``kind`` objects has loaded, so an object missing from it is really gone."""

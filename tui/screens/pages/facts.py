@@ -21,6 +21,8 @@ from tui.widgets.lines import LinesView
 
 #: Shown in place of an object that no longer exists.
 GONE: tuple[Line, ...] = (BLANK, (("Removed.", "strong bold"),), (("esc", "strong bold"), (" to go back.", "muted")))
+#: The same in a replay, where it may not exist yet.
+ABSENT: tuple[Line, ...] = (BLANK, (("Not in the recording at this time.", "strong bold"),), GONE[-1])
 
 
 class FactsPage(TextPage):

@@ -128,6 +128,8 @@ class ListPage(Page):
         self.disconnected = state is LinkState.STALE
         self.stale = self.disconnected or states.leaderless(ctx.snapshot, self.spec.id)
         notice = states.notice(ctx, self.spec.id, max(20, self.table.size.width or self.size.width))
+        if ctx.replay and not notice and not self.is_listed(ctx):
+            notice = states.not_recorded(ctx, self.spec.needs)
         self.table.set_state(
             notice=notice, stale=self.stale and not notice, connecting=not notice and not self.is_listed(ctx)
         )
@@ -236,7 +238,8 @@ class ListPage(Page):
             right = titles.stream_ended(ctx)
         elif rows > 1:
             note = coverage_note(ctx, Location("events")) if ctx.snapshot.links else ""
-            live = f"live, {note.removeprefix('on ')}" if note else "live"
+            live = "recorded" if ctx.replay else "live"
+            live += f", {note.removeprefix('on ')}" if note else ""
             if note and (gaps := coverage_gaps(ctx)):
                 live += f" ({gaps})"
             right = ((live, "muted"), ("   ", "line"), *right)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from tui.details.why import why
 from tui.render import RenderContext
-from tui.screens.pages.facts import GONE, FactsPage
+from tui.screens.pages.facts import ABSENT, GONE, FactsPage
 from tui.text.span import Line
 
 
@@ -20,4 +20,4 @@ class WhyPage(FactsPage):
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         explanation = why(self.location.scope[-1], ctx, width) if self.location.scope else None
-        return explanation.lines if explanation is not None else GONE
+        return explanation.lines if explanation is not None else ABSENT if ctx.replay else GONE

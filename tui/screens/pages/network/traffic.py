@@ -133,7 +133,9 @@ class TrafficPage(ListPage):
 
     def frame(self, frame: Frame) -> None:
         changes = frame.changes
-        if changes is not None:
+        if changes is None and frame.ctx.replay:  # it has moved to another time
+            self._samples.clear()
+        elif changes is not None:
             self._outdated |= changes.traffic or bool(changes.kinds & _ADDRESS_KINDS)
             changes = Changes(links=changes.links, events=changes.events)
         super().frame(Frame(frame.ctx, changes))

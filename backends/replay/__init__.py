@@ -1,0 +1,1 @@
+"""Shows a recording as a cluster that stands at a chosen time, and compares that time with another."""

@@ -1,0 +1,47 @@
+"""What a replay refuses: every change, and the actions and views that need a live cluster."""
+
+from __future__ import annotations
+
+from tui.actions.spec import ActionSpec
+
+NO_CHANGES = "nothing can be changed in a replay"
+_LOGS = "logs were not recorded, only the last lines of failed tasks"
+_INSPECT = "the output of docker inspect was not recorded"
+_FILES = "files were not recorded"
+_TESTS = "a replay cannot test the network"
+_NODES = "a replay connects to no node"
+_LIVE = "not recorded; it needs the live cluster"
+
+#: Why each view is unavailable.
+VIEWS_REFUSED = {
+    "logs": _LOGS,
+    "yaml": _INSPECT,
+    "files": _FILES,
+    "reach": _NODES,
+    **dict.fromkeys(("trace", "doctor", "capture", "names"), _TESTS),
+    **dict.fromkeys(("form", "join", "unlock", "all"), NO_CHANGES),
+    **dict.fromkeys(("inside", "layers", "tokens", "disk", "revisions", "updates", "journal", "forwards"), _LIVE),
+}
+
+#: The same for the actions without ``changes``, by ID or by its first part.
+_ACTIONS_REFUSED = {
+    **VIEWS_REFUSED,
+    **dict.fromkeys(("json", "copy.secrets", "stack.compose"), _INSPECT),
+    **dict.fromkeys(("container.files", "container.copy"), _FILES),
+    **dict.fromkeys(("port.trace", "routes.trace", "open.doctor"), _TESTS),
+    **dict.fromkeys(("node.try", "node.keys", "node.reach", "nodes", "link", "question"), _NODES),
+    **dict.fromkeys(("change.plan", "registry", "alarm.mute", "alarm.mute-all", "alarm.try"), NO_CHANGES),
+    **dict.fromkeys(("container.inside", "image", "swarm", "stack.revisions", "stack.images"), _LIVE),
+    **dict.fromkeys(("change.journal", "forward"), _LIVE),
+    "own": "custom commands do not run in a replay",
+    "refresh": "a replay has nothing to refresh",
+}
+
+
+def replay_refusal(action: ActionSpec) -> str:
+    """Returns why ``action`` cannot run in a replay, or an empty string."""
+    if action.id.startswith("shell"):
+        return "a replay has no shells"
+    if action.changes:
+        return NO_CHANGES
+    return _ACTIONS_REFUSED.get(action.id) or _ACTIONS_REFUSED.get(action.id.partition(".")[0], "")

@@ -1,0 +1,264 @@
+"""Opens a replay as a workspace of its own, moves it through time, and returns to the live cluster."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from backends.errors import BackendError
+from backends.model import Changes, Key, Kind, LinkState, Snapshot, Task
+from backends.replay.cluster import ReplayCluster
+from backends.replay.moment import Moment, NotRecorded, TimeStep, read_moment, recorded_spans
+from backends.replay.periods import around, resolve_time
+from backends.state.alarms import RULES, Alarms, Rule
+from tui.actions.replay.refusals import VIEWS_REFUSED
+from tui.actions.views import LISTS, PAGE_IDS
+from tui.app.alarms import AlarmWatcher
+from tui.frame.session import Session
+from tui.locations import Location
+from tui.logs.last_lines import recorded_lines
+from tui.screens.tasks import wait_until
+from tui.text.ago import date_time, duration
+from tui.text.clean import clean
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
+    from tui.render import LastLogLines
+
+#: The steps by the name of their action.
+STEPS = {
+    "previous-event": TimeStep(events=-1),
+    "next-event": TimeStep(events=1),
+    "previous-minute": TimeStep(seconds=-60),
+    "next-minute": TimeStep(seconds=60),
+}
+#: Steps that are pressed during a read are taken together. More than these are dropped.
+_MAX_STEPS = 20
+#: Seconds to wait for the engine, whose ID names the recording.
+_CONNECT_TIMEOUT = 30.0
+#: The kinds that the live cluster must load for the list of differences.
+_COMPARED = frozenset({Kind.CONTAINER, Kind.CONFIG, Kind.SECRET})
+
+
+def file_session(path: str, at: str, now: float) -> Session:
+    """Opens a file at the time ``at``, or at its end. Blocks; raises ``BackendError`` and ``ValueError``."""
+    from pathlib import Path
+
+    from backends.recording.reader import open_recording
+
+    file = Path(path).absolute()
+    recording = open_recording(file)
+    try:
+        spans = recorded_spans(recording)
+        moment = read_moment(recording, resolve_time(at or "now", now, spans, spans[-1][1], file=True))
+    except BaseException:
+        recording.close()
+        raise
+    cluster = ReplayCluster(recording, moment, is_file=True)
+    return Session(
+        cluster=cluster,
+        replay=cluster,
+        context=clean(recording.name)[:64] or file.name,
+        name=f"replay of {file}",
+        endpoint=file.name,
+        readonly=True,
+        clock=cluster.clock,
+        open_recording=lambda: open_recording(file),
+    )
+
+
+async def open_replay(live: Workspace, at: float, key: Key | None) -> None:
+    """Shows ``live``'s cluster at a recorded time, or says why that is not possible."""
+    clusters, session = live.app.clusters, live.session
+    try:
+        await wait_until(live.cluster, lambda: _is_identified(live.cluster.snapshot), _CONNECT_TIMEOUT)
+        if (workspace := clusters.replay_of(live)) is not None:
+            clusters.show(workspace)
+            workspace.replay_at(at, key)
+            return
+        cluster = await asyncio.to_thread(_open_cluster, session, at)
+    except BackendError as error:
+        live.show_toast(f"{error} {error.hint}".strip())
+        return
+    replayed = Session(
+        cluster=cluster,
+        replay=cluster,
+        context=f"{session.context} (replay)",
+        name=f"replay of {session.id}",
+        endpoint=session.endpoint,
+        mark=session.mark,
+        demo=session.demo,
+        readonly=True,
+        clock=cluster.clock,
+        open_recording=session.open_recording,
+    )
+    clusters.open_replay(live, replayed, _start_location(live.pages.location, cluster.snapshot, key))
+
+
+def _is_identified(snapshot: Snapshot) -> bool:
+    is_complete = snapshot.engine is not None and (snapshot.swarm is not None or not snapshot.is_manager)
+    return is_complete or bool(snapshot.link.problem or snapshot.manager_problem)
+
+
+def _open_cluster(session: Session, at: float) -> ReplayCluster:
+    if session.cluster.snapshot.engine is None:
+        raise NotRecorded(
+            "The engine has not responded, so its recording cannot be identified.",
+            hint="`dnet-tui --replay FILE` opens a recording from the state folder without an engine.",
+        )
+    recording = session.open_recording()
+    if recording is None:
+        raise NotRecorded(
+            "This cluster has no recording to replay.",
+            hint="Start one with `dnet-tui record`. :timeline shows the past without one.",
+        )
+    try:
+        return ReplayCluster(recording, read_moment(recording, at))
+    except BaseException:
+        recording.close()
+        raise
+
+
+def _start_location(shown: Location, snapshot: Snapshot, key: Key | None) -> Location:
+    """Returns the row of ``key`` if given, else the view on screen or the nearest one that a replay has."""
+    if key is not None and (view := f"{key.kind.value}s") in {spec.id for spec in LISTS}:
+        return Location(view, cursor=key if key.id in getattr(snapshot, view) else None)
+    if key is None and shown.view not in {*VIEWS_REFUSED, "timeline", "contexts", "sessions", "help"}:
+        return shown
+    if key is None and shown.scope and shown.view != "timeline":
+        return _start_location(shown, snapshot, shown.scope[-1])
+    return Location("overview")
+
+
+def describe_miss(moment: Moment) -> str:
+    """Says that the wanted time was not recorded, and which is shown instead; empty if it was recorded."""
+    if moment.at == moment.wanted:
+        return ""
+    before, after = around(moment.spans, moment.wanted)
+    if before is None:
+        why = "the recording starts later"
+    elif after is None:
+        why = "the recording ends earlier"
+    else:
+        why = f"the recording has a gap of {duration(after - before)}"
+    return f"{date_time(moment.wanted)} was not recorded: {why}. Showing the nearest time, {date_time(moment.at)}."
+
+
+class RecordedAlarms(AlarmWatcher):
+    """The alarms as they were recorded. No rule is evaluated, and nobody is notified."""
+
+    def check(self) -> None:
+        self._next = None
+        assert self._session.replay is not None
+        alarms = tuple(self._session.replay.moment.alarms)
+        unknown = {alarm.rule for alarm in alarms} - {rule.id for rule in RULES}
+        self.state = Alarms(rules=(*RULES, *(Rule(id=name, when=name) for name in sorted(unknown))), past=alarms)
+
+
+class ReplayControls:
+    """The controls of a workspace that shows a recording."""
+
+    def __init__(self, workspace: Workspace, cluster: ReplayCluster) -> None:
+        self._workspace, self.cluster = workspace, cluster
+        self.live: Workspace | None = None
+        """The workspace of the recorded cluster; ``None`` for a file."""
+        self._target: tuple[float, Key | None] | None = None
+        self._steps: list[TimeStep] = []
+        self._followers = 0
+        self._moving: asyncio.Task[None] | None = None
+
+    def report_miss(self) -> None:
+        if text := describe_miss(self.cluster.moment):
+            self._workspace.show_toast(text, "warn", replace=True)
+
+    async def last_lines(self, task: Task) -> LastLogLines:
+        return await recorded_lines(self.cluster.last_lines(task.id))
+
+    # Moving
+
+    def go_to(self, at: float, key: Key | None) -> None:
+        self._target, self._steps = (at, key), []
+        self._move_soon()
+
+    def step(self, name: str) -> None:
+        if len(self._steps) < _MAX_STEPS:
+            self._steps.append(STEPS[name])
+        self._move_soon()
+
+    def _move_soon(self) -> None:
+        if self._moving is None or self._moving.done():
+            self._moving = self._workspace.start_task(self._move(), "Replay")
+
+    async def _move(self) -> None:
+        workspace = self._workspace
+        while self._target is not None or self._steps:
+            target, steps, self._target, self._steps = self._target, self._steps, None, []
+            before = self.cluster.clock()
+            moment = await self.cluster.move(target[0] if target else before, steps)
+            workspace.seen_events = self.cluster.events.total
+            workspace.alarms.check()
+            workspace.redraw()
+            if steps:
+                workspace.hint(_describe_step(moment, before, steps[-1]))
+                continue
+            if target is not None and (target[1] is not None or workspace.nav.location.view == "timeline"):
+                workspace.go(_start_location(workspace.pages.location, moment.snapshot, target[1]))
+            self.report_miss()
+
+    def leave(self) -> None:
+        """Returns to the live cluster, at the same view and row. A file goes to its end."""
+        workspace, live = self._workspace, self.live
+        if live is None:
+            self.go_to(self.cluster.spans[-1][1], None)
+            return
+        shown, left = workspace.pages.location, live.nav.location.view
+        workspace.app.clusters.close_replay(workspace, live)
+        # The timeline, a form or a log waits where the user left it. Events are numbered differently in each cluster.
+        if left not in {*VIEWS_REFUSED, "timeline"} and shown.view not in PAGE_IDS - {"describe", "why"}:
+            live.go(replace(shown, cursor=None) if shown.view == "events" else shown, replace=shown.view == left)
+
+    # The other side of the differences
+
+    async def present(self) -> Snapshot | str:
+        """Returns the live state or the file's last one, or else why it is unknown."""
+        if self.live is None:
+            return await self.cluster.final_state()
+        snapshot = self.live.cluster.snapshot
+        return snapshot if snapshot.link.state is LinkState.LIVE else "The live cluster is not connected."
+
+    def follow_present(self, on_change: Callable[[], None]) -> Callable[[], None]:
+        """Keeps the compared kinds of the live cluster up to date. Returns a function that ends this."""
+        live = self.live
+        if live is None:
+            return lambda: None
+
+        def changed(changes: Changes) -> None:
+            if changes.kinds or changes.links:
+                on_change()
+
+        def stop() -> None:
+            unsubscribe()
+            self._followers -= 1
+            live.compared = _COMPARED if self._followers else frozenset()
+            live.watch_soon()
+
+        unsubscribe = live.cluster.subscribe(changed)
+        self._followers += 1
+        live.compared = _COMPARED
+        live.watch_soon()
+        return stop
+
+
+def _describe_step(moment: Moment, before: float, step: TimeStep) -> str:
+    """Returns a note on a step that did not go as far as usual, or crossed a gap."""
+    forwards = step.events + step.seconds > 0
+    if step.events and moment.at == before:
+        return f"no {'later' if forwards else 'earlier'} event was recorded"
+    if moment.at != moment.wanted and None in around(moment.spans, moment.wanted):
+        return f"the recording {'ends' if forwards else 'starts'} here"
+    earlier, later = sorted((before, moment.at))
+    ends, starts = [end for _, end in moment.spans], [start for start, _ in moment.spans[1:]]
+    gap = sum(start - end for end, start in zip(ends, starts, strict=False) if earlier <= end and start <= later)
+    return f"skipped a gap of {duration(gap)}" if gap else ""
