@@ -121,7 +121,7 @@ def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts
     left += _cluster_summary(ctx, session, counts, wide)
     source = cut_text(session.endpoint, _MAX_NAME, "m") if session.replay and session.replay.is_file else "recording"
     status = line((f" {source}, " if wide else " ", "muted"), ("not live", "chg bold"), " ")
-    return Header(tuple(left), (BarItem(status, drop_order=_PROBLEM - 1),), "on_replaybar")
+    return Header(tuple(left), (BarItem(status, drop_order=1),), "on_replaybar")
 
 
 def worst_state(snapshot: Snapshot, now: float) -> str:
@@ -253,7 +253,9 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     snapshot = ctx.snapshot
     gap = "   " if wide else "  "
     out = [BarItem(row, drop_order=0 if snapshot.failover else 4) for row in [_local_node(ctx, wide)] if row]
-    if session.demo:
+    if session.replay is not None and not wide:
+        out = []  # the time needs the room
+    elif session.demo:
         note = "simulated swarm; nothing here is real" if wide else "simulated swarm"
         out.append(BarItem(line((note, "muted"), gap), drop_order=1))
     if snapshot.engine is not None and not snapshot.in_swarm:
