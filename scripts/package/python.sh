@@ -2,7 +2,7 @@
 # Compiles the Python of the self-contained build: `python.sh FOLDER`, as root. It does so in a Debian 11 root, since a
 # program needs the glibc that it was built with. The result is FOLDER/python, which needs no other library.
 set -euo pipefail
-# Python and OpenSSL come as sources of Debian 13: those of Debian 11 are too old, and get no fixes.
+# Python, OpenSSL and SQLite come as sources of Debian 13: those of Debian 11 are too old, and get no fixes.
 suite=trixie python=python3.13
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
@@ -13,7 +13,7 @@ if [ "$1" != --inside ]; then
   mkdir -p "$root"
   trap 'rm -rf --one-file-system "$root"' EXIT
   debootstrap --variant=minbase --keyring=$keyring \
-    --include=gcc,libc6-dev,make,dpkg-dev,pkg-config,libffi-dev,zlib1g-dev bullseye "$root" "${DEBIAN_11_MIRROR:-$mirror}"
+    --include=gcc,libc6-dev,make,dpkg-dev,pkg-config,libffi-dev,zlib1g-dev,tcl bullseye "$root" "${DEBIAN_11_MIRROR:-$mirror}"
   cp $keyring "$root/etc/apt/trusted.gpg.d/newer.gpg"
   printf 'deb-src %s main\n' "$mirror $suite" "${DEBIAN_SECURITY_MIRROR:-http://deb.debian.org/debian-security} $suite-security" \
     >"$root/etc/apt/sources.list"
@@ -41,6 +41,7 @@ mkdir -p /build/lib
 cd /build
 apt-get update
 fetch openssl
+fetch sqlite3
 fetch $python
 dpkg-source -x openssl_*.dsc openssl
 
@@ -51,6 +52,17 @@ cd openssl
 make -j"$JOBS" build_libs
 make install_dev
 license openssl "$(version)" LICENSE.txt
+
+cd /build
+dpkg-source -x sqlite3_*.dsc sqlite
+cd sqlite
+./configure --disable-tcl
+make sqlite3.c
+# Recordings from other people are opened with it, so it has no extensions.
+gcc -c -O2 -fPIC -DSQLITE_OMIT_LOAD_EXTENSION -DSQLITE_TRUSTED_SCHEMA=0 -DSQLITE_DQS=0 sqlite3.c
+ar rcs /build/lib/libsqlite3.a sqlite3.o
+install -m 644 sqlite3.h /build/include/
+license sqlite "$(version)" debian/copyright
 
 cd /build
 dpkg-source --skip-patches -x "$python"_*.dsc python
@@ -69,10 +81,11 @@ oldest=$([ "$(uname -m)" = x86_64 ] && echo 2.2.5 || echo 2.17)
 export CFLAGS_NODIST='-include /build/older.h' ac_cv_func_sem_clockwait=no
 # All modules are inside the one program, and /build/lib holds static libraries only.
 MODULE_BUILDTYPE=static PKG_CONFIG_PATH=/build/lib/pkgconfig LDFLAGS=-L/build/lib LIBFFI_LIBS=-l:libffi.a \
+  LIBSQLITE3_CFLAGS=-I/build/include LIBSQLITE3_LIBS='-l:libsqlite3.a -lpthread' \
   ZLIB_LIBS=-l:libz.a ./configure --prefix=/python --enable-optimizations --with-openssl=/build \
   --with-system-libmpdec=no --disable-test-modules --without-ensurepip --without-static-libpython
 # A module whose library is not found would be left out silently.
-for module in _SSL _HASHLIB _CTYPES ZLIB; do grep "^MODULE_${module}_STATE=yes" Makefile; done
+for module in _SSL _HASHLIB _CTYPES _SQLITE3 ZLIB; do grep "^MODULE_${module}_STATE=yes" Makefile; done
 make -j"$JOBS"
 make install
 strip /python/bin/$python
@@ -81,4 +94,4 @@ license python "$(version)" /build/python.txt
 for part in zlib1g libffi7; do
   license $part "$(dpkg-query -W -f '${Version}' $part | cut -d: -f2)" /usr/share/doc/$part/copyright
 done
-/python/bin/python3 -c 'import ctypes, decimal, hashlib, ssl, zlib'
+/python/bin/python3 -c 'import ctypes, decimal, hashlib, sqlite3, ssl, zlib'
