@@ -74,6 +74,15 @@ class AlarmSettings(Struct, frozen=True, kw_only=True):
     rules: tuple[Rule, ...] = RULES
 
 
+class RecordSettings(Struct, frozen=True, kw_only=True):
+    """The ``[record]`` table of the configuration file."""
+
+    while_open: bool = False
+    """Whether the UI records each cluster that it has open."""
+    max_age: float = 7 * 86400.0
+    max_size: int = 500_000_000
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
     """All settings, with their defaults."""
@@ -117,6 +126,7 @@ class Settings:
     commands: Mapping[str, CustomCommand] = field(default_factory=dict)
     """Custom commands, by name."""
     alarms: AlarmSettings = field(default_factory=AlarmSettings)
+    record: RecordSettings = field(default_factory=RecordSettings)
     readonly_reason: str = ""
     """Error message for an invalid setting that may be one of the ``GUARDS``, mistyped. If set, all changes are
     refused.
@@ -294,6 +304,7 @@ class _SettingsReader:
             "columns": self._columns,
             "commands": self._named(self._command),
             "alarms": self._alarms,
+            "record": self._record,
         }
         return Settings(**self._read(table, (), readers))
 
@@ -378,6 +389,25 @@ class _SettingsReader:
                 changes.pop("notify")
                 self._add_fault((*at, name, setting), 'Requires a program in [alarms]: command = ["~/bin/page.sh"].')
         return AlarmSettings(command=command, rules=tuple(replace(rule, **values.get(rule.id, {})) for rule in RULES))
+
+    def _record(self, value: Any, at: _SettingPath) -> RecordSettings:
+        readers = {"while_open": self._bool, "max_age": self._max_age, "max_size": self._max_size}
+        return RecordSettings(**self._read(_table(value, "[record]"), at, readers))
+
+    @staticmethod
+    def _max_age(value: Any, _at: _SettingPath) -> float:
+        match = re.fullmatch(r"([1-9][0-9]{0,3}) ?([hd])", value) if isinstance(value, str) else None
+        if match is None:
+            raise ValueError(f'Expected hours or days, such as "12h" or "7d", not {_format_value(value)}.')
+        return float(match[1]) * {"h": 3600, "d": 86400}[match[2]]
+
+    @staticmethod
+    def _max_size(value: Any, _at: _SettingPath) -> int:
+        match = re.fullmatch(r"([0-9]{1,5}) ?([MG])B?", value.upper()) if isinstance(value, str) else None
+        size = int(match[1]) * {"M": 10**6, "G": 10**9}[match[2]] if match else 0
+        if size < 10**7:
+            raise ValueError(f'Expected at least "10MB", such as "500MB" or "2GB", not {_format_value(value)}.')
+        return size
 
     def _rule(self, value: Any, at: _SettingPath) -> dict[str, Any]:
         readers: dict[str, Callable[[Any, _SettingPath], Any]] = {

@@ -79,6 +79,8 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("doctor", "diagnose networking across the swarm; exit code 0 healthy, 1 findings, 3 inconclusive"),
     ("firewall", "print the firewall rules that each node needs, for ufw, firewalld, nft or iptables"),
     ("events", "print the events of all nodes; --follow streams new ones"),
+    ("record", "record the cluster's state, events and metrics until stopped, for replay"),
+    ("snapshot", "write a period of the recording to a redacted file, for dnet-tui --replay"),
     ("plan", "show the effect and API requests of a docker command without running it"),
     ("do", "run a docker command that changes something, and wait until it has converged"),
     ("deploy", "deploy a Compose project as a stack, and record a revision"),

@@ -132,10 +132,10 @@ class Database:
             self._sql.close()
 
     @contextlib.contextmanager
-    def transaction(self) -> Iterator[None]:
+    def transaction(self, *, timed: bool = True) -> Iterator[None]:
         """Gives a consistent view, and commits all writes or none. Raises ``RecordingError``."""
         with self._lock, self._translating():
-            self._deadline = time.monotonic() + _READ_TIMEOUT if self._read_only else float("inf")
+            self._deadline = time.monotonic() + _READ_TIMEOUT if self._read_only and timed else float("inf")
             self._sql.execute("BEGIN")
             try:
                 yield

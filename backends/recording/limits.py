@@ -1,4 +1,4 @@
-"""How much a recording keeps. The settings import this module, so it imports nothing heavy."""
+"""How much a recording keeps."""
 
 from __future__ import annotations
 

@@ -186,8 +186,9 @@ class RecordingReader:
     def _valid_period(self, time: int) -> tuple[int, int]:
         """Returns the period whose samples describe the state at ``time``. It does not reach across a gap."""
         spans = self._database.times("SELECT first, last FROM spans WHERE first <= ? ORDER BY first DESC LIMIT 1", time)
-        first, last = spans[0] if spans else (time, time)
-        return max(first, min(time, last) - SAMPLE_LIFE), min(time, last)
+        until = min(time, spans[0][1]) if spans else time
+        gap = self._database.times("SELECT last FROM spans WHERE last < ? ORDER BY first DESC LIMIT 1", until)
+        return max(until - SAMPLE_LIFE, gap[0][0] + 1 if gap else 0), until
 
     def traffic_at(self, at: float, by_task: bool) -> Traffic | None:
         with self._database.transaction():

@@ -37,7 +37,7 @@ _KEY_FRAME_AFTER, _KEY_FRAME_SIZE = 3 * 3_600_000, 16 << 20
 _MAX_STEP_BACK = 900_000
 #: Stored events that new ones are compared with after a restart: each engine sends its last 256 again.
 _REMEMBERED_EVENTS = 20_000
-#: Events that are kept in memory while the file cannot be written.
+#: Most events that are kept in memory while the file cannot be written.
 _MAX_WAITING_EVENTS = 10_000
 _LAST_TIME = "SELECT last FROM spans ORDER BY first DESC LIMIT 1"
 _MISSING = object()
@@ -126,8 +126,10 @@ class RecordingWriter:
         try:
             with self._recovering():
                 self._write_state(at, snapshot, alarms)
-        finally:
-            self._add_events(events, self._time if self._span else max(self._time, milliseconds(at)))
+        except RecordingError:
+            self.keep_events(at, events)
+            raise
+        self._add_events(events, self._time)
         if self._unmerged_size > _MERGE_SIZE or self._time - self._merged_at > _MERGE_AFTER:
             self.flush()
 
@@ -234,6 +236,13 @@ class RecordingWriter:
                 self._unmerged_size += 40 * len(load.containers)
             add_sample(self._pending[values.METRICS], node_id, self._time, load)
 
+    def keep_events(self, at: float, events: Iterable[Event]) -> None:
+        """Keeps the newest events in memory while the file cannot be written. They are stored once it can."""
+        self._add_events(events, max(self._time, milliseconds(at)))
+        waiting = self._pending[values.EVENTS]
+        if len(waiting.keys) > _MAX_WAITING_EVENTS:
+            self._pending[values.EVENTS] = waiting.select(range(len(waiting.keys))[-_MAX_WAITING_EVENTS // 2 :])
+
     def _add_events(self, events: Iterable[Event], time: int) -> None:
         for event in map(self._redacted, events):
             value = encode(event)
@@ -291,9 +300,7 @@ class RecordingWriter:
         try:
             yield
         except RecordingError as error:
-            events = self._pending[values.EVENTS]
-            self._pending.clear()
-            self._pending[values.EVENTS] = events.select(range(len(events.keys))[-_MAX_WAITING_EVENTS:])
+            self._pending = defaultdict(Chunk, {values.EVENTS: self._pending[values.EVENTS]})
             self._span = []
             if isinstance(error, DamagedRecording):
                 self._set_aside("damaged", str(error))

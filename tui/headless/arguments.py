@@ -139,6 +139,13 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _TIMEOUT,
     ),
     "compose": (_TIMEOUT,),
+    "record": (),
+    "snapshot": (
+        ("--since", "", "TIME", "start time: 10m, 12h, 03:00, 'yesterday 22:00'; 1h by default"),
+        ("--until", "", "TIME", "end time; now by default"),
+        ("--force", "", "", "replace FILE if it exists"),
+        _TIMEOUT,
+    ),
     "cp": (
         _ON_NODE,
         ("--follow-link", "-L", "", "if the source is a link, copy what it points to"),
@@ -215,6 +222,7 @@ _USAGE = {
     "capture": "[options] SERVICE|TASK|CONTAINER|NETWORK ...",
     "check": "[options] [CHECK ...]",
     "compose": "[options] STACK [FILE]",
+    "snapshot": "[options] FILE",
     "cp": "[options] NAME:PATH LOCAL\n       dnet-tui cp [options] LOCAL NAME:PATH",
     "forward": "[options] SERVICE|TASK|CONTAINER PORT[:LOCAL] ...",
     "plan": "[options] -- docker COMMAND ...",
@@ -302,6 +310,17 @@ _NOTES = {
         "  source <(dnet-tui completion zsh)\n"
         "  dnet-tui completion fish | source\n"
     ),
+    "record": (
+        "Only reads the cluster. Writes to the state directory, and keeps 7 days and 500 MB unless [record] in the\n"
+        "configuration sets other limits. Waits for an engine that does not respond.\n"
+        "Exit code: 0 stopped by a signal, 1 another process is recording or the file cannot be used, 2 usage.\n"
+    ),
+    "snapshot": (
+        "Without a recording of that period, writes the present state and the engines' recent events. Secrets are\n"
+        "redacted, but names, addresses and log lines are not: share the file accordingly.\n"
+        "Exit code: 0 success, 1 no response or FILE cannot be written, 2 usage or FILE exists, 3 some nodes were\n"
+        "unreachable (see stderr).\n"
+    ),
     "man": "To read it: dnet-tui man | man -l -\n",
     "config": "Exit code: 0 valid, 1 the configuration has errors, 2 usage.\n",
     "check": (
@@ -363,7 +382,7 @@ _MIXED: tuple[str, ...] = (
     "completion",
     "recover",
 )
-_MIXED += ("revisions", *STACK_COMMANDS)
+_MIXED += ("snapshot", "revisions", *STACK_COMMANDS)
 
 _DURATION = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")
 
@@ -381,6 +400,8 @@ class Arguments:
     timeout: float = 10.0
     timeout_given: bool = False
     since: str = ""
+    until: str = ""
+    force: bool = False
     format: str = ""
     follow: bool = False
     tasks: bool = False
@@ -562,6 +583,8 @@ def _check(args: Arguments) -> None:
         )
     if args.command in STACK_COMMANDS and args.command != "deploy" and not args.positionals:
         raise UsageError(f"{args.command} needs the name of a stack: dnet-tui {args.command} STACK")
+    if args.command == "snapshot" and len(args.positionals) != 1:
+        raise UsageError("snapshot needs one file name: dnet-tui snapshot --since 1h FILE")
     if args.command == "run" and not args.target:
         raise UsageError("run needs the name of a service: dnet-tui run SERVICE -- COMMAND")
     if args.command != "exec":
@@ -624,7 +647,7 @@ def usage(command: str) -> str:
 
 def notes(command: str) -> str:
     """The text that follows a command's options in its help and in the manual page."""
-    codes = "" if command in (*RUNNING, "config", "man", "doctor", "firewall", *DOCKER_LINES, *_MIXED) else _CODES
+    codes = "" if command in (*RUNNING, "config", "man", "record", "doctor", "firewall", *DOCKER_LINES, *_MIXED) else _CODES
     return _NOTES.get(command, "") + (_STACK_CODES if command in STACK_COMMANDS else codes)
 
 

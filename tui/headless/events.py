@@ -81,7 +81,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         # Report now, because following never ends.
         plain.print_skipped(result.skipped, args.json, cluster)
         plain.flush()
-    await _wait_for_replay(cluster)
+    await wait_for_replay(cluster)
     seen = cluster.events.total
     printer.show([e for e in cluster.events.tail(seen) if e.at >= since], cluster.snapshot)
     while args.follow:
@@ -95,7 +95,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return 3 if result.skipped else 0
 
 
-async def _wait_for_replay(cluster: Cluster) -> None:
+async def wait_for_replay(cluster: Cluster) -> None:
     deadline = time.monotonic() + _REPLAY_TIMEOUT
     while await wait_for_change(cluster, _REPLAY_IDLE) and time.monotonic() < deadline:
         pass

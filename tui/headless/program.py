@@ -50,6 +50,7 @@ _KINDS = {
     **dict.fromkeys(("events", "exec", "cp", "forward"), frozenset({Kind.CONTAINER})),
     **dict.fromkeys(("check", "plan", "do", "run", "recover", "compose"), frozenset[Kind]()),
     **dict.fromkeys(("revisions", *STACK_COMMANDS), frozenset[Kind]()),
+    **dict.fromkeys(("record", "snapshot"), frozenset[Kind]()),
     "trace": frozenset({Kind.TASK, Kind.NETWORK}),
     **dict.fromkeys(("doctor", "firewall"), frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})),
 }
@@ -58,7 +59,7 @@ _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 #: Sub-commands that a read-only session refuses, except with ``--plan``.
 _CHANGING = ("exec", "run", "do", "forward", *STACK_COMMANDS)
 #: Sub-commands that use the user's files, including the configured guards and the journal.
-_WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "config")
+_WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "record", "snapshot", "config")
 
 
 def run(options: StartOptions, args: Arguments) -> int:
@@ -189,6 +190,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
             cluster: EngineCluster = _demo(options.scene, interest)
         else:
             relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
+            keeps_running = args.follow or args.command == "record"
             cluster = open_swarm(
                 spec,
                 engine_for=SdkEngine,
@@ -196,7 +198,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
                 sudo=config.ssh_sudo,
                 interest=interest,
                 connect_nodes=config.ssh,
-                failover=args.follow and spec.scheme != "unix",  # other commands must act on the engine that was named
+                failover=keeps_running and spec.scheme != "unix",  # other commands act on the engine that was named
                 relay=relay,
                 on_demand=relay.mode is ViaSwarm.ALWAYS and _names_its_targets(args),
             )
@@ -207,8 +209,8 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
             cluster.inside.helpers = True
         style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=args.wide)
         production = marks.mark == "production"
-        connection = ConnectedCluster(cluster, context, readonly, production, demo, style, config.tools_image)
-        if args.command not in ("recover", "exec", "run", "check"):
+        connection = ConnectedCluster(cluster, context, readonly, production, demo, style, config.tools_image, config)
+        if args.command not in ("recover", "exec", "run", "check", "record"):
             stack.callback(_mention_unfinished, connection, args)
         yield connection
 

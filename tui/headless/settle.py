@@ -14,6 +14,7 @@ from backends.errors import BackendError, NotManager, TimedOut, Unreachable
 from backends.model import Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
+from tui.config import Settings
 from tui.headless.plain import SkippedNode, Style
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})
@@ -174,6 +175,7 @@ class ConnectedCluster:
     demo: bool = False
     style: Style = field(default_factory=Style)
     tools_image: str = ""
+    settings: Settings = field(default_factory=Settings)
 
     @property
     def journal_path(self) -> Path | None:

@@ -36,6 +36,10 @@ async def script_policy(
     Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed, and ``BackendError`` if it cannot be
     recorded.
     """
+    if args.command == "record":
+        if options.via_swarm:
+            raise UsageError("record only reads the cluster, and the Swarm link creates a service; omit --via-swarm")
+        return RelayPolicy(mode=ViaSwarm.NEVER, refusal="The recorder never starts the Swarm link.")
     decide = functools.partial(
         relay_policy,
         config,

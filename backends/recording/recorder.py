@@ -1,0 +1,220 @@
+"""Records a live cluster. It only listens to the cluster and reads logs; a worker thread writes the file."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from backends.api import Interest
+from backends.cluster_api import Cluster
+from backends.model import Changes, Event, Kind, LinkState, Snapshot
+from backends.recording.errors import NewerRecording, RecordingError
+from backends.recording.last_lines import LastLinesFetcher
+from backends.recording.limits import RecordingLimits
+from backends.recording.location import link_managers, recording_path
+from backends.recording.writer import RecordingWriter
+from backends.state.alarms import RULES, Alarm, Alarms, Rule, advance
+from backends.state.fold.draft import FIELDS
+from backends.traffic.flow import Traffic
+
+#: What a cluster must watch while it is recorded.
+RECORDED = Interest(kinds=frozenset({*FIELDS, Kind.SWARM}), alarm_load=True, traffic=True)
+#: Seconds between commits: the most that a crash loses.
+COMMIT_INTERVAL = 2.0
+#: Changes within this many seconds are recorded as one.
+RESOLUTION = 0.1
+#: Seconds between samples of the connections, by service and by task.
+_TRAFFIC_INTERVALS = {False: 60.0, True: 300.0}
+#: Seconds until the first of them, so that the nodes have reported.
+_FIRST_TRAFFIC = 10.0
+#: Seconds that the first listings may take before the recording starts without them.
+_LISTING_TIMEOUT = 10.0
+#: A longer pause, as when the machine was suspended, is a gap.
+_MAX_PAUSE = 30.0
+#: Seconds between attempts while the file cannot be written.
+_RETRY_DELAY = 5.0
+#: Most moments kept in memory while the disk is slow. Later ones are recorded as one.
+_MAX_MOMENTS = 100
+
+
+class _Moment(NamedTuple):
+    at: float
+    snapshot: Snapshot | None
+    """``None`` starts a gap."""
+    events: Sequence[Event] = ()
+    alarms: Sequence[Alarm] | None = None
+
+
+@dataclass(slots=True)
+class _Batch:
+    moments: list[_Moment] = field(default_factory=list)
+    traffic: dict[bool, Traffic] = field(default_factory=dict)
+    logs: list[tuple[str, Sequence[str], Sequence[str]]] = field(default_factory=list)
+
+
+class Recorder:
+    """Records a cluster that watches ``RECORDED``.
+
+    ``on_start`` receives the file when recording begins, and again if the engine joins or leaves a swarm. ``on_notice``
+    receives a message when the file is set aside, cannot be written, or can be written again.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        state_folder: Path,
+        name: str,
+        limits: RecordingLimits,
+        *,
+        rules: tuple[Rule, ...] = RULES,
+        on_start: Callable[[Path], None] = lambda _: None,
+        on_notice: Callable[[str], None] = lambda _: None,
+        commit_interval: float = COMMIT_INTERVAL,
+    ) -> None:
+        self._cluster, self._folder, self._name, self._limits = cluster, state_folder, name, limits
+        self._on_start, self._on_notice, self._interval = on_start, on_notice, commit_interval
+        self._alarms = Alarms(rules=rules)
+        self._batch = _Batch()
+        self._seen_events = self._alarm_events = 0
+        self._captured_at = 0.0
+        """When the last moment was captured; 0 during a gap."""
+        self._traffic_at: dict[bool, float] = {}
+        self._writer: RecordingWriter | None = None
+        self._problem = ""
+
+    async def run(self) -> None:
+        """Records until cancelled. Raises ``RecordingError`` if another process is recording, or no file can be had."""
+        loop = asyncio.get_running_loop()
+        await self._wait_for_listings()
+        with ThreadPoolExecutor(1, "recorder") as thread:
+            try:
+                while True:
+                    path = recording_path(self._folder, self._cluster.snapshot)
+                    await loop.run_in_executor(thread, self._open, path, partial(self._notify, loop))
+                    self._on_start(path)
+                    await self._record(path, thread)
+            finally:
+                await asyncio.shield(loop.run_in_executor(thread, self._close, self._batch))
+
+    async def _wait_for_listings(self) -> None:
+        """Without them, the objects would seem to be created when the recording starts."""
+        waited = 0.0
+        while waited < _LISTING_TIMEOUT:
+            snapshot = self._cluster.snapshot
+            if snapshot.link.state is LinkState.LIVE and snapshot.engine is not None:
+                managed = snapshot.is_manager and not snapshot.manager_problem
+                needed = {Kind.NODE, Kind.SERVICE, Kind.TASK} if managed else set()
+                if needed <= snapshot.listed.keys() and (Kind.CONTAINER, snapshot.node_id) in snapshot.listed_on:
+                    return
+                waited += RESOLUTION
+            await asyncio.sleep(RESOLUTION)
+
+    async def _record(self, path: Path, thread: ThreadPoolExecutor) -> None:
+        """Returns when the cluster belongs in another file."""
+        loop = asyncio.get_running_loop()
+        fetcher = LastLinesFetcher(self._cluster, lambda *log: self._batch.logs.append(log))
+        with contextlib.ExitStack() as stack:
+            stack.callback(self._cluster.subscribe(fetcher.on_changes))
+            stack.callback(self._cluster.subscribe(self._on_changes))
+            stack.callback(loop.create_task(fetcher.run(), name="last lines").cancel)
+            linked: object = None
+            while recording_path(self._folder, snapshot := self._cluster.snapshot) == path:
+                if snapshot.nodes is not linked:
+                    link_managers(path, snapshot)
+                    linked = snapshot.nodes
+                self._sample()
+                batch, self._batch = self._batch, _Batch()
+                if notice := await asyncio.shield(loop.run_in_executor(thread, self._store, batch)):
+                    self._on_notice(notice)
+                try:
+                    await asyncio.sleep(_RETRY_DELAY if self._problem else self._interval)
+                except asyncio.CancelledError:
+                    self._capture()
+                    raise
+        self._batch = _Batch()
+
+    def _on_changes(self, _: Changes) -> None:
+        self._capture()
+
+    def _capture(self, alarms: Sequence[Alarm] | None = None) -> None:
+        snapshot, now, moments = self._cluster.snapshot, time.time(), self._batch.moments
+        is_live = snapshot.link.state is LinkState.LIVE
+        if self._captured_at and (not is_live or now - self._captured_at > _MAX_PAUSE):
+            moments.append(_Moment(now, None))
+        self._captured_at = now if is_live else 0.0
+        if not is_live:
+            return  # the events wait in the cluster's log
+        log = self._cluster.events
+        events, self._seen_events = log.after(self._seen_events), log.total
+        last = moments[-1] if moments else None
+        if last and last.snapshot and (last.at // RESOLUTION == now // RESOLUTION or len(moments) > _MAX_MOMENTS):
+            events, alarms = [*moments.pop().events, *events], last.alarms if alarms is None else alarms
+        moments.append(_Moment(now, snapshot, events, alarms))
+
+    def _sample(self) -> None:
+        """Captures the present, with the alarms and connections, which are too costly to compute for each change."""
+        cluster, now = self._cluster, time.time()
+        if cluster.snapshot.link.state is LinkState.LIVE:
+            events, self._alarm_events = cluster.events.after(self._alarm_events), cluster.events.total
+            self._alarms = advance(self._alarms, cluster.snapshot, events, now)
+            for by_task, interval in _TRAFFIC_INTERVALS.items():
+                if time.monotonic() >= self._traffic_at.setdefault(by_task, time.monotonic() + _FIRST_TRAFFIC):
+                    self._traffic_at[by_task] = time.monotonic() + interval
+                    self._batch.traffic[by_task] = cluster.traffic.traffic(cluster.snapshot, now, tasks=by_task)
+        else:
+            self._traffic_at.clear()
+        self._capture(self._alarms.listed)
+
+    # These run in the worker thread.
+
+    def _notify(self, loop: asyncio.AbstractEventLoop, text: str) -> None:
+        loop.call_soon_threadsafe(self._on_notice, text)
+
+    def _open(self, path: Path, report: Callable[[str], None]) -> None:
+        self._close(_Batch())
+        self._writer = RecordingWriter(path, self._name, self._limits, report=report)
+        try:
+            self._writer.open()
+        except NewerRecording:
+            raise
+        except RecordingError:
+            pass  # the first write tries again, and reports it
+
+    def _store(self, batch: _Batch) -> str:
+        """Writes and commits a batch. Returns a message if writing has begun or ceased to fail."""
+        writer, before = self._writer, self._problem
+        if writer is None:
+            return ""
+        moments = iter(batch.moments)
+        try:
+            for at, snapshot, events, alarms in moments:
+                if snapshot is None:
+                    writer.interrupt()
+                else:
+                    writer.write(at, snapshot, events, alarms)
+            for by_task, traffic in batch.traffic.items():
+                writer.write_traffic(traffic, by_task=by_task)
+            for log in batch.logs:
+                writer.write_last_lines(*log)
+            writer.flush()
+        except RecordingError as error:
+            for moment in moments:
+                writer.keep_events(moment.at, moment.events)
+            self._problem = f"{error} {error.hint or 'Recording resumes when it can be written again.'}"
+        else:
+            self._problem = "" if batch.moments else before
+        return "" if self._problem == before else self._problem or f"Recording to {writer.path} has resumed."
+
+    def _close(self, batch: _Batch) -> None:
+        if self._writer is not None:
+            self._store(batch)
+            with contextlib.suppress(RecordingError):
+                self._writer.close()
+            self._writer = None

@@ -1,0 +1,46 @@
+"""Records an open cluster, if the setting ``record.while_open`` is on."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from backends import folders
+from backends.recording.errors import RecordingError, RecordingLocked
+from backends.recording.limits import RecordingLimits
+from backends.recording.recorder import RECORDED, Recorder
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
+
+#: Seconds between attempts to take over from another recorder.
+_RETRY_DELAY = 30.0
+
+
+async def record_while_open(workspace: Workspace) -> None:
+    """Runs until it is cancelled. While another process records the cluster, it waits without a message."""
+    settings = workspace.settings
+
+    def on_start(_: Path) -> None:
+        workspace.recorded = RECORDED
+        workspace.watch_soon()
+
+    while True:
+        recorder = Recorder(
+            workspace.cluster,
+            Path(folders.state()),
+            workspace.session.context,
+            RecordingLimits(settings.record.max_age, settings.record.max_size),
+            rules=settings.alarms.rules,
+            on_start=on_start,
+            on_notice=lambda text: workspace.show_toast(text, "warn"),
+            watch=on_start,
+        )
+        try:
+            await recorder.run()
+        except RecordingLocked:
+            await asyncio.sleep(_RETRY_DELAY)
+        except RecordingError as error:
+            workspace.show_toast(f"This cluster is not recorded: {error} {error.hint}".strip())
+            return

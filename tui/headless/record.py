@@ -1,0 +1,101 @@
+"""``dnet-tui record``: records the cluster until it is stopped, and reports on stderr what it cannot reach."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from pathlib import Path
+
+from backends import folders
+from backends.cluster_api import Cluster
+from backends.errors import PermissionRefused
+from backends.model import Kind, LinkState
+from backends.recording.limits import RecordingLimits
+from backends.recording.recorder import RECORDED, Recorder
+from tui.headless import plain
+from tui.headless.arguments import Arguments
+from tui.headless.settle import ConnectedCluster, RequiredData, skipped_nodes
+from tui.options import UsageError
+from tui.text.ago import plural
+
+#: Seconds between checks of the links.
+_CHECK_INTERVAL = 1.0
+_EVERYWHERE = RequiredData(frozenset({Kind.CONTAINER}), everywhere=True)
+
+
+async def run(connection: ConnectedCluster, _: Arguments) -> int:
+    if connection.demo:
+        raise UsageError("the demo has its own recording, and is not recorded; omit --demo")
+    cluster, settings = connection.cluster, connection.settings
+    limits = RecordingLimits(settings.record.max_age, settings.record.max_size)
+    started = asyncio.Event()
+
+    def on_start(path: Path) -> None:
+        started.set()
+        hours = int(limits.seconds // 3600)
+        age = plural(hours, "hour") if hours % 24 else plural(hours // 24, "day")
+        _say(
+            f"recording the state, events, metrics, connections, alarms and last log lines of {connection.context} "
+            f"to {folders.abbreviate(str(path))}; keeping {age}, in at most {limits.size // 10**6} MB"
+        )
+
+    cluster.watch(RECORDED)
+    recorder = Recorder(
+        cluster,
+        Path(folders.state()),
+        connection.context,
+        limits,
+        rules=settings.alarms.rules,
+        on_start=on_start,
+        on_notice=_say,
+    )
+    tasks = [asyncio.create_task(recorder.run()), asyncio.create_task(_report_links(cluster, started))]
+    try:
+        await asyncio.gather(*tasks)
+    except asyncio.CancelledError:
+        pass  # a signal is the normal way to end
+    finally:
+        for task in tasks:
+            if not task.cancelling():
+                task.cancel()
+        await asyncio.wait(tasks)
+    _say("stopped recording")
+    return 0
+
+
+async def _report_links(cluster: Cluster, started: asyncio.Event) -> None:
+    """Says when the engine or a node is lost, and when it is back. Raises an error if the user has no access."""
+    is_lost = False
+    missing: dict[str, str] = {}
+    while True:
+        snapshot = cluster.snapshot
+        link = snapshot.link
+        if link.state is LinkState.DENIED and not started.is_set():
+            raise PermissionRefused(link.problem, hint=link.hint)
+        if link.state is not LinkState.LIVE:
+            if link.problem and not is_lost:
+                is_lost = True
+                _say(f"{link.problem} Nothing is recorded until the engine responds.")
+        elif started.is_set():
+            if is_lost:
+                is_lost = False
+                _say("the engine responds")
+            skipped = skipped_nodes(snapshot, _EVERYWHERE, ssh=cluster.nodes is not None)
+            if new := [node for node in skipped if node.node_id not in missing]:
+                missing |= {node.node_id: node.node for node in new}
+                with contextlib.suppress(OSError):
+                    plain.print_skipped(new, False, cluster)
+                if any(node.node_id for node in new):
+                    _say("their tasks are recorded from the manager, but not their containers, events and metrics")
+            for node_id in missing.keys() - {node.node_id for node in skipped}:
+                node_link = snapshot.links.get(node_id)
+                if node_link is None:
+                    del missing[node_id]
+                elif node_link.state is LinkState.LIVE:
+                    _say(f"{missing.pop(node_id)} responds, and is recorded")
+        await asyncio.sleep(_CHECK_INTERVAL)
+
+
+def _say(text: str) -> None:
+    with contextlib.suppress(OSError):  # stderr may be a file on the full disk
+        plain.print_message(text)

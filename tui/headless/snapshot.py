@@ -1,0 +1,96 @@
+"""``dnet-tui snapshot``: writes a period of the recording, or else the present, to a file for ``--replay``."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import tempfile
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from backends import folders
+from backends.model import Kind
+from backends.quoting import command_line
+from backends.recording.errors import RecordingError
+from backends.recording.export import export_period
+from backends.recording.location import recording_path
+from backends.recording.recorder import RECORDED
+from backends.recording.writer import RecordingWriter
+from backends.state.alarms import Alarms, advance
+from tui.headless import arguments, plain
+from tui.headless.arguments import Arguments
+from tui.headless.events import wait_for_replay
+from tui.headless.load import wait_for_metrics
+from tui.headless.plain import SkippedNode
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
+from tui.options import UsageError
+from tui.text.ago import clock, plural, size
+
+#: Seconds that a recording may begin late or end early before the message points it out.
+_TOLERANCE = 30.0
+
+
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
+    now, target = time.time(), Path(args.positionals[0])
+    since = arguments.since(args.since or "1h", now)
+    until = arguments.since(args.until, now, "--until") if args.until else now
+    if since > min(until, now):
+        raise UsageError("--since must be before " + ("--until; it is 1h by default" if until < now else "now"))
+    _check_target(target, args)
+    snapshot = (await settle(connection.cluster, RequiredData(frozenset()), args.timeout)).snapshot
+    source = recording_path(Path(folders.state()), snapshot)
+    if not connection.demo and source.exists():
+        if target.exists() and target.samefile(source):
+            raise UsageError(f"{target} is the recording itself; choose another name")
+        if spans := await asyncio.to_thread(export_period, source, target, since, until):
+            first, last = spans[0][0], spans[-1][1]
+            gaps = f", with {plural(len(spans) - 1, 'gap')}" if len(spans) > 1 else ""
+            is_partial = first - since > _TOLERANCE or min(until, now) - last > _TOLERANCE
+            rest = "; the rest of the period was not recorded" if is_partial else ""
+            _report(target, f"the recording from {clock(first, now)} to {clock(last, now)}{gaps}{rest}")
+            return 0
+    if until < now:
+        raise RecordingError("Nothing was recorded in that period.", hint="Omit --until to write the present state.")
+    skipped, events = await _write_present(connection, args, target, since)
+    plain.print_message("nothing was recorded in that period; `dnet-tui record` records from now on")
+    _report(target, f"only the present state, and {plural(events, 'recent event')} that the engines still had")
+    plain.print_skipped(skipped, False, connection.cluster)
+    return 3 if skipped else 0
+
+
+def _check_target(target: Path, args: Arguments) -> None:
+    if args.positionals[0] == "-" or (os.path.exists(target) and not os.path.isfile(target)):
+        raise UsageError(f"{target} is not a regular file; give a file name, such as night.dnet")
+    if os.path.lexists(target) and not args.force:
+        raise UsageError(f"{target} exists; choose another name, or use --force to replace it")
+    if not os.access(target.parent, os.W_OK | os.X_OK):
+        raise RecordingError(f"{target} cannot be written: its directory is missing or read-only.")
+
+
+async def _write_present(
+    connection: ConnectedCluster, args: Arguments, target: Path, since: float
+) -> tuple[Sequence[SkippedNode], int]:
+    """Returns the nodes that did not respond, and the number of events."""
+    cluster = connection.cluster
+    cluster.watch(replace(RECORDED, load=True, all_load=True))
+    need = RequiredData(RECORDED.kinds - {Kind.SWARM}, everywhere=True)
+    skipped = (await settle(cluster, need, args.timeout)).skipped
+    await asyncio.gather(wait_for_metrics(cluster, args.timeout), wait_for_replay(cluster))
+    snapshot, now = cluster.snapshot, time.time()
+    events = [event for event in cluster.events.tail(cluster.events.total) if event.at >= since]
+    alarms = advance(Alarms(rules=connection.settings.alarms.rules), snapshot, events, now)
+    with tempfile.TemporaryDirectory() as folder:
+        with RecordingWriter(Path(folder, "present"), connection.context) as writer:
+            writer.write(now, snapshot, events, alarms.listed)
+            for by_task in (False, True):
+                writer.write_traffic(cluster.traffic.traffic(snapshot, now, tasks=by_task), by_task=by_task)
+        _check_target(target, args)
+        export_period(writer.path, target, since, now)
+    return skipped, len(events)
+
+
+def _report(target: Path, content: str) -> None:
+    plain.print_message(f"wrote {target} ({size(target.stat().st_size)}): {content}")
+    plain.print_message(f"open it with: {command_line('dnet-tui --replay', str(target))}")
