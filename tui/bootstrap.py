@@ -160,6 +160,7 @@ class Composition:
             mark=banner.mark,
             journal=self._journal,
             readonly=banner.readonly,
+            record=self._config.record if self._config.record.while_open else None,
         )
 
     def _relay(self, spec: EndpointSpec, *, named: bool) -> RelayPolicy:

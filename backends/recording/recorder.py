@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from backends.api import Interest
 from backends.cluster_api import Cluster
-from backends.model import Changes, Event, Kind, LinkState, Snapshot
+from backends.model import Changes, Event, LinkState, Snapshot
 from backends.recording.errors import NewerRecording, RecordingError
 from backends.recording.last_lines import LastLinesFetcher
 from backends.recording.limits import RecordingLimits
@@ -22,10 +22,11 @@ from backends.recording.location import link_managers, recording_path
 from backends.recording.writer import RecordingWriter
 from backends.state.alarms import RULES, Alarm, Alarms, Rule, advance
 from backends.state.fold.draft import FIELDS
+from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
 from backends.traffic.flow import Traffic
 
 #: What a cluster must watch while it is recorded.
-RECORDED = Interest(kinds=frozenset({*FIELDS, Kind.SWARM}), alarm_load=True, traffic=True)
+RECORDED = Interest(kinds=frozenset(FIELDS), alarm_load=True, traffic=True)
 #: Seconds between commits: the most that a crash loses.
 COMMIT_INTERVAL = 2.0
 #: Changes within this many seconds are recorded as one.
@@ -35,7 +36,7 @@ _TRAFFIC_INTERVALS = {False: 60.0, True: 300.0}
 #: Seconds until the first of them, so that the nodes have reported.
 _FIRST_TRAFFIC = 10.0
 #: Seconds that the first listings may take before the recording starts without them.
-_LISTING_TIMEOUT = 10.0
+_LISTING_TIMEOUT = 5.0
 #: A longer pause, as when the machine was suspended, is a gap.
 _MAX_PAUSE = 30.0
 #: Seconds between attempts while the file cannot be written.
@@ -60,10 +61,11 @@ class _Batch:
 
 
 class Recorder:
-    """Records a cluster that watches ``RECORDED``.
+    """Records a cluster.
 
-    ``on_start`` receives the file when recording begins, and again if the engine joins or leaves a swarm. ``on_notice``
-    receives a message when the file is set aside, cannot be written, or can be written again.
+    ``on_start`` receives the file once it is locked, and again if the engine joins or leaves a swarm. From then on, the
+    cluster must watch ``RECORDED``. ``on_notice`` receives a message when the file is set aside, cannot be written, or
+    can be written again.
     """
 
     def __init__(
@@ -92,28 +94,30 @@ class Recorder:
     async def run(self) -> None:
         """Records until cancelled. Raises ``RecordingError`` if another process is recording, or no file can be had."""
         loop = asyncio.get_running_loop()
-        await self._wait_for_listings()
+        while self._cluster.snapshot.link.state is not LinkState.LIVE or self._cluster.snapshot.engine is None:
+            await asyncio.sleep(RESOLUTION)
         with ThreadPoolExecutor(1, "recorder") as thread:
             try:
                 while True:
                     path = recording_path(self._folder, self._cluster.snapshot)
                     await loop.run_in_executor(thread, self._open, path, partial(self._notify, loop))
                     self._on_start(path)
+                    await self._wait_for_listings()
                     await self._record(path, thread)
             finally:
                 await asyncio.shield(loop.run_in_executor(thread, self._close, self._batch))
 
     async def _wait_for_listings(self) -> None:
         """Without them, the objects would seem to be created when the recording starts."""
-        waited = 0.0
-        while waited < _LISTING_TIMEOUT:
+        deadline = time.monotonic() + _LISTING_TIMEOUT
+        while time.monotonic() < deadline:
             snapshot = self._cluster.snapshot
-            if snapshot.link.state is LinkState.LIVE and snapshot.engine is not None:
-                managed = snapshot.is_manager and not snapshot.manager_problem
-                needed = {Kind.NODE, Kind.SERVICE, Kind.TASK} if managed else set()
-                if needed <= snapshot.listed.keys() and (Kind.CONTAINER, snapshot.node_id) in snapshot.listed_on:
-                    return
-                waited += RESOLUTION
+            needed = SWARM_KINDS if snapshot.is_manager and not snapshot.manager_problem else frozenset()
+            connecting = any(link.state is LinkState.CONNECTING for link in snapshot.links.values())
+            nodes = [id for id, link in snapshot.links.items() if link.state is LinkState.LIVE]
+            local = {(kind, node_id) for kind in LOCAL_KINDS for node_id in (snapshot.node_id, *nodes)}
+            if not connecting and needed <= snapshot.listed.keys() and local <= snapshot.listed_on.keys():
+                return
             await asyncio.sleep(RESOLUTION)
 
     async def _record(self, path: Path, thread: ThreadPoolExecutor) -> None:

@@ -76,7 +76,7 @@ class AlarmWatcher:
         checks = set() if self._workspace.on_screen else {rule.check for rule in self.state.rules if not rule.is_off}
         metrics = not checks.isdisjoint({"disk", "load"})
         if metrics or "health" in checks or Kind.CONTAINER in self._session.cluster.snapshot.listed:
-            return replace(interest, kinds=interest.kinds | {Kind.CONTAINER}, alarm_load=metrics)
+            return replace(interest, kinds=interest.kinds | {Kind.CONTAINER}, alarm_load=interest.alarm_load or metrics)
         return interest
 
     def _changed(self, _: Changes) -> None:

@@ -13,14 +13,14 @@ from backends.recording.recorder import RECORDED, Recorder
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
+    from tui.config import RecordSettings
 
 #: Seconds between attempts to take over from another recorder.
 _RETRY_DELAY = 30.0
 
 
-async def record_while_open(workspace: Workspace) -> None:
+async def record_while_open(workspace: Workspace, settings: RecordSettings) -> None:
     """Runs until it is cancelled. While another process records the cluster, it waits without a message."""
-    settings = workspace.settings
 
     def on_start(_: Path) -> None:
         workspace.recorded = RECORDED
@@ -31,11 +31,10 @@ async def record_while_open(workspace: Workspace) -> None:
             workspace.cluster,
             Path(folders.state()),
             workspace.session.context,
-            RecordingLimits(settings.record.max_age, settings.record.max_size),
-            rules=settings.alarms.rules,
+            RecordingLimits(settings.max_age, settings.max_size),
+            rules=workspace.settings.alarms.rules,
             on_start=on_start,
             on_notice=lambda text: workspace.show_toast(text, "warn"),
-            watch=on_start,
         )
         try:
             await recorder.run()

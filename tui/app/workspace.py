@@ -110,6 +110,9 @@ class Workspace:
         self._watch_timer: Timer | None = None
         self._start_timer: Timer | None = None
         self._alarms: AlarmWatcher | None = None
+        self._recording: asyncio.Task[None] | None = None
+        self.recorded = Interest()
+        """The data that is being recorded."""
         self._forwards: Forwards | None = None
         self._copies: Copies | None = None
         self._last_logs: LastLinesReader | None = None
@@ -220,6 +223,10 @@ class Workspace:
         from backends.change.run.shutdown import has_records
 
         _ = self.alarms
+        if self.session.record is not None and not self.is_closed:
+            from tui.app.recording import record_while_open
+
+            self._recording = self.start_task(record_while_open(self, self.session.record), "recording")
         if not self.on_screen:
             self.watch_soon()
         if self.session.journal is not None and has_records(self.session.journal.parent):
@@ -275,6 +282,9 @@ class Workspace:
         await self.shells.aclose()
         if self._copies:
             await self._copies.close()
+        if self._recording:
+            self._recording.cancel()
+            await asyncio.wait([self._recording])
         await self.cluster.aclose()
 
     async def aclose(self) -> None:
@@ -386,7 +396,7 @@ class Workspace:
             interest = self._dock.with_needs(interest)
         # A forward follows its container's replacement.
         kinds = self.searched | self.compared | ({Kind.CONTAINER} if self.forward_count else set())
-        interest = interest.merged(Interest(kinds, self.located))
+        interest = interest.merged(Interest(kinds, self.located)).merged(self.recorded)
         if self._alarms:
             interest = self._alarms.with_needs(interest)
         self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     # Imported when the first command is typed.
     from tui.actions.line.history import CommandHistory
-    from tui.config import AlarmSettings
+    from tui.config import AlarmSettings, RecordSettings
     from tui.config_nodes import NodeMappings
 
 #: The environment label that the configuration file gives a Docker context.
@@ -64,6 +64,8 @@ class Session:
     open_recording: Callable[[], RecordedHistory | None] = lambda: None
     """Opens the cluster's recording, if there is one. It blocks, and may raise ``BackendError``; close the result."""
 
+    record: RecordSettings | None = None
+    """Set if the cluster is to be recorded while it is open."""
     replay: ReplayCluster | None = None
     """The same object as ``cluster`` if the session shows a recording."""
 

@@ -647,7 +647,9 @@ def usage(command: str) -> str:
 
 def notes(command: str) -> str:
     """The text that follows a command's options in its help and in the manual page."""
-    codes = "" if command in (*RUNNING, "config", "man", "record", "doctor", "firewall", *DOCKER_LINES, *_MIXED) else _CODES
+    codes = (
+        "" if command in (*RUNNING, "config", "man", "record", "doctor", "firewall", *DOCKER_LINES, *_MIXED) else _CODES
+    )
     return _NOTES.get(command, "") + (_STACK_CODES if command in STACK_COMMANDS else codes)
 
 

@@ -31,6 +31,7 @@ async def run(connection: ConnectedCluster, _: Arguments) -> int:
     started = asyncio.Event()
 
     def on_start(path: Path) -> None:
+        cluster.watch(RECORDED)
         started.set()
         hours = int(limits.seconds // 3600)
         age = plural(hours, "hour") if hours % 24 else plural(hours // 24, "day")
@@ -39,7 +40,6 @@ async def run(connection: ConnectedCluster, _: Arguments) -> int:
             f"to {folders.abbreviate(str(path))}; keeping {age}, in at most {limits.size // 10**6} MB"
         )
 
-    cluster.watch(RECORDED)
     recorder = Recorder(
         cluster,
         Path(folders.state()),

@@ -11,7 +11,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from backends import folders
-from backends.model import Kind
 from backends.quoting import command_line
 from backends.recording.errors import RecordingError
 from backends.recording.export import export_period
@@ -75,7 +74,7 @@ async def _write_present(
     """Returns the nodes that did not respond, and the number of events."""
     cluster = connection.cluster
     cluster.watch(replace(RECORDED, load=True, all_load=True))
-    need = RequiredData(RECORDED.kinds - {Kind.SWARM}, everywhere=True)
+    need = RequiredData(RECORDED.kinds, everywhere=True)
     skipped = (await settle(cluster, need, args.timeout)).skipped
     await asyncio.gather(wait_for_metrics(cluster, args.timeout), wait_for_replay(cluster))
     snapshot, now = cluster.snapshot, time.time()
