@@ -20,7 +20,7 @@ def recording_path(state_folder: Path, snapshot: Snapshot) -> Path:
 
 
 def link_managers(path: Path, snapshot: Snapshot) -> None:
-    """Links each manager's node ID to its swarm's recording: without a quorum, a manager does not know the swarm's ID."""
+    """Links each manager's ID to its swarm's recording: without a quorum, a manager does not report the swarm's ID."""
     for node in snapshot.nodes.values():
         if node.manager is not None:
             with contextlib.suppress(OSError):

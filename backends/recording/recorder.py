@@ -94,31 +94,29 @@ class Recorder:
     async def run(self) -> None:
         """Records until cancelled. Raises ``RecordingError`` if another process is recording, or no file can be had."""
         loop = asyncio.get_running_loop()
-        while self._cluster.snapshot.link.state is not LinkState.LIVE or self._cluster.snapshot.engine is None:
-            await asyncio.sleep(RESOLUTION)
+        await self._wait_until(lambda snapshot: snapshot.link.state is LinkState.LIVE and snapshot.engine is not None)
         with ThreadPoolExecutor(1, "recorder") as thread:
             try:
                 while True:
                     path = recording_path(self._folder, self._cluster.snapshot)
                     await loop.run_in_executor(thread, self._open, path, partial(self._notify, loop))
                     self._on_start(path)
-                    await self._wait_for_listings()
+                    with contextlib.suppress(TimeoutError):
+                        async with asyncio.timeout(_LISTING_TIMEOUT):
+                            await self._wait_until(_is_listed)
                     await self._record(path, thread)
             finally:
                 await asyncio.shield(loop.run_in_executor(thread, self._close, self._batch))
 
-    async def _wait_for_listings(self) -> None:
-        """Without them, the objects would seem to be created when the recording starts."""
-        deadline = time.monotonic() + _LISTING_TIMEOUT
-        while time.monotonic() < deadline:
-            snapshot = self._cluster.snapshot
-            needed = SWARM_KINDS if snapshot.is_manager and not snapshot.manager_problem else frozenset()
-            connecting = any(link.state is LinkState.CONNECTING for link in snapshot.links.values())
-            nodes = [id for id, link in snapshot.links.items() if link.state is LinkState.LIVE]
-            local = {(kind, node_id) for kind in LOCAL_KINDS for node_id in (snapshot.node_id, *nodes)}
-            if not connecting and needed <= snapshot.listed.keys() and local <= snapshot.listed_on.keys():
-                return
-            await asyncio.sleep(RESOLUTION)
+    async def _wait_until(self, condition: Callable[[Snapshot], bool]) -> None:
+        changed = asyncio.Event()
+        unsubscribe = self._cluster.subscribe(lambda _: changed.set())
+        try:
+            while not condition(self._cluster.snapshot):
+                changed.clear()
+                await changed.wait()
+        finally:
+            unsubscribe()
 
     async def _record(self, path: Path, thread: ThreadPoolExecutor) -> None:
         """Returns when the cluster belongs in another file."""
@@ -222,3 +220,12 @@ class Recorder:
             with contextlib.suppress(RecordingError):
                 self._writer.close()
             self._writer = None
+
+
+def _is_listed(snapshot: Snapshot) -> bool:
+    """Returns whether the first listings have arrived. Without them, the objects would seem to be created later."""
+    managed = SWARM_KINDS if snapshot.is_manager and not snapshot.manager_problem else frozenset()
+    states = {node_id: link.state for node_id, link in snapshot.links.items()} | {snapshot.node_id: LinkState.LIVE}
+    local = {(kind, node_id) for kind in LOCAL_KINDS for node_id, state in states.items() if state is LinkState.LIVE}
+    is_connecting = LinkState.CONNECTING in states.values()
+    return not is_connecting and managed <= snapshot.listed.keys() and local <= snapshot.listed_on.keys()

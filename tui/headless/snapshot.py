@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from backends import folders
+from backends.model import EMPTY
 from backends.quoting import command_line
 from backends.recording.errors import RecordingError
 from backends.recording.export import export_period
@@ -41,8 +42,6 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     snapshot = (await settle(connection.cluster, RequiredData(frozenset()), args.timeout)).snapshot
     source = recording_path(Path(folders.state()), snapshot)
     if not connection.demo and source.exists():
-        if target.exists() and target.samefile(source):
-            raise UsageError(f"{target} is the recording itself; choose another name")
         if spans := await asyncio.to_thread(export_period, source, target, since, until):
             first, last = spans[0][0], spans[-1][1]
             gaps = f", with {plural(len(spans) - 1, 'gap')}" if len(spans) > 1 else ""
@@ -62,6 +61,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 def _check_target(target: Path, args: Arguments) -> None:
     if args.positionals[0] == "-" or (os.path.exists(target) and not os.path.isfile(target)):
         raise UsageError(f"{target} is not a regular file; give a file name, such as night.dnet")
+    if target.parent.resolve() == recording_path(Path(folders.state()), EMPTY).parent.resolve():
+        raise UsageError(f"{target.parent} holds the recordings themselves; choose another directory")
     if os.path.lexists(target) and not args.force:
         raise UsageError(f"{target} exists; choose another name, or use --force to replace it")
     if not os.access(target.parent, os.W_OK | os.X_OK):
