@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 
-from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, soak
+from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, recording, soak
 from tests.bench.flood import flood
 
 
@@ -52,6 +52,8 @@ def main() -> None:
     clusters.table()
     print()
     metrics.table(*((10, 1000) if options.quick else (100, 10_000)))
+    print()
+    recording.table([1000] if options.quick else [1000, 10_000])
     if not options.quick:
         print(f"\n{profile.profile()}\n\n{soak.soak()}", flush=True)
     if os.geteuid() == 0 and not options.quick:

@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -33,8 +33,10 @@ from backends.model.load import ID_LENGTH
 from backends.model.node_reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from backends.ssh import library
 from backends.watcher.program import TITLE
+from backends.watcher.watchers import SLOW
 from tests.bench.terminal import TerminalProgram
 from tests.fake import FakeServer
+from tests.fake.scenario import open_scene
 
 with warnings.catch_warnings(action="ignore"):  # about deprecated key types
     import asyncssh
@@ -82,7 +84,7 @@ class _Server(asyncssh.SSHServer):
         return self._connection.forward_unix_connection(str(self._folder / f"{self._numbers[local_address]}.sock"))
 
 
-async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> None:
+async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str], every: float) -> None:
     """Fake metrics collector: every container's counters change in every report."""
 
     def write(report: WatcherMessage) -> None:
@@ -105,16 +107,17 @@ async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> N
         if process.get_extra_info("username") == "quiet":
             process.stdout.write(b"\n")
         else:
-            write(WatcherMessage(load=LoadReport(time.monotonic(), EVERY, 0.4, node, changed)))
-        await asyncio.sleep(EVERY)
+            write(WatcherMessage(load=LoadReport(time.monotonic(), every, 0.4, node, changed)))
+        await asyncio.sleep(every)
 
 
-async def _serve(folder: Path, nodes: int, containers: int) -> None:
+async def _serve(folder: Path, nodes: int, containers: int, rate: int) -> None:
     end = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, end.set)
     await library.load()  # no empty packets, as from sshd
-    swarm = scene(nodes, containers)
-    ids = [[id[:ID_LENGTH] for id in swarm.world.hosts[name(number)].containers] for number in range(nodes)]
+    swarm = open_scene("synthetic", count=containers, rate=rate) if rate else scene(nodes, containers)
+    hosts = list(swarm.world.hosts.values())
+    ids = [[id[:ID_LENGTH] for id in host.containers] for host in hosts]
     host_key = asyncssh.generate_private_key("ssh-ed25519")
     client_key = asyncssh.generate_private_key("ssh-ed25519")
     client_key.write_private_key(str(folder / "key"))
@@ -122,7 +125,7 @@ async def _serve(folder: Path, nodes: int, containers: int) -> None:
     client_key.write_public_key(str(folder / "authorized"))
     async with contextlib.AsyncExitStack() as stack:
         for number in range(nodes):
-            server = FakeServer(swarm, folder / f"{number}.sock", node=name(number))
+            server = FakeServer(swarm, folder / f"{number}.sock", node=hosts[number].name)
             await stack.enter_async_context(server)
         numbers = {address(number): number for number in range(nodes)}
         # Reserves a port for all addresses to use.
@@ -131,7 +134,9 @@ async def _serve(folder: Path, nodes: int, containers: int) -> None:
             list(numbers),
             port,
             server_factory=lambda: _Server(folder, numbers),
-            process_factory=lambda process: _watch(process, ids[numbers[process.get_extra_info("sockname")[0]]]),
+            process_factory=lambda process: _watch(
+                process, ids[numbers[process.get_extra_info("sockname")[0]]], SLOW if rate else EVERY
+            ),
             server_host_keys=[host_key],
             authorized_client_keys=str(folder / "authorized"),
             encoding=None,
@@ -151,10 +156,13 @@ async def _serve(folder: Path, nodes: int, containers: int) -> None:
 
 
 @contextlib.contextmanager
-def serving(nodes: int, containers: int = CONTAINERS_PER_NODE) -> Iterator[Path]:
-    """Runs the nodes and yields the folder with their sockets and SSH files."""
+def serving(nodes: int, containers: int = CONTAINERS_PER_NODE, rate: int = 0) -> Iterator[Path]:
+    """Runs the nodes and yields the folder with their sockets and SSH files.
+
+    With a ``rate`` of events, the one node is that of the synthetic scene, and reports as often as a recorder asks.
+    """
     with tempfile.TemporaryDirectory(prefix="nodes-") as folder:
-        argv = [sys.executable, "-m", __name__, folder, str(nodes), str(containers)]
+        argv = [sys.executable, "-m", __name__, folder, str(nodes), str(containers), str(rate)]
         with subprocess.Popen(argv, stdout=subprocess.PIPE) as server:
             try:
                 if not server.stdout.readline():
@@ -164,7 +172,9 @@ def serving(nodes: int, containers: int = CONTAINERS_PER_NODE) -> Iterator[Path]
                 server.terminate()
 
 
-def start(folder: Path, user: str, nodes: int, host: str) -> TerminalProgram:
+def start(
+    folder: Path, user: str, nodes: int, host: str, args: Sequence[str] = ("--view", "containers")
+) -> TerminalProgram:
     """Starts dnet-tui as a user whose SSH configuration points to the simulated nodes."""
     home = folder / user
     (home / ".ssh").mkdir(parents=True, exist_ok=True)
@@ -173,8 +183,9 @@ def start(folder: Path, user: str, nodes: int, host: str) -> TerminalProgram:
     (home / "config.toml").write_text("".join(mappings))
     # Without ``ssh`` on the PATH, its configuration is read from HOME, not from the account's home directory.
     environment = {"HOME": str(home), "DNET_TUI_CONFIG": str(home / "config.toml"), "PATH": "/nonexistent"}
-    return TerminalProgram((sys.executable, "-m", "tui.cli", "-H", host, "--view", "containers"), env=environment)
+    environment["XDG_STATE_HOME"] = str(home / "state")
+    return TerminalProgram((sys.executable, "-m", "tui.cli", "-H", host, *args), env=environment)
 
 
 if __name__ == "__main__":
-    asyncio.run(_serve(Path(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3])))
+    asyncio.run(_serve(Path(sys.argv[1]), *map(int, sys.argv[2:])))

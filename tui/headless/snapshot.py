@@ -41,14 +41,14 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     _check_target(target, args)
     snapshot = (await settle(connection.cluster, RequiredData(frozenset()), args.timeout)).snapshot
     source = recording_path(Path(folders.state()), snapshot)
-    if not connection.demo and source.exists():
-        if spans := await asyncio.to_thread(export_period, source, target, since, until):
-            first, last = spans[0][0], spans[-1][1]
-            gaps = f", with {plural(len(spans) - 1, 'gap')}" if len(spans) > 1 else ""
-            is_partial = first - since > _TOLERANCE or min(until, now) - last > _TOLERANCE
-            rest = "; the rest of the period was not recorded" if is_partial else ""
-            _report(target, f"the recording from {clock(first, now)} to {clock(last, now)}{gaps}{rest}")
-            return 0
+    is_recorded = not connection.demo and source.exists()
+    if is_recorded and (spans := await asyncio.to_thread(export_period, source, target, since, until)):
+        first, last = spans[0][0], spans[-1][1]
+        gaps = f", with {plural(len(spans) - 1, 'gap')}" if len(spans) > 1 else ""
+        is_partial = first - since > _TOLERANCE or min(until, now) - last > _TOLERANCE
+        rest = "; the rest of the period was not recorded" if is_partial else ""
+        _report(target, f"the recording from {clock(first, now)} to {clock(last, now)}{gaps}{rest}")
+        return 0
     if until < now:
         raise RecordingError("Nothing was recorded in that period.", hint="Omit --until to write the present state.")
     skipped, events = await _write_present(connection, args, target, since)
