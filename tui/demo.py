@@ -62,9 +62,16 @@ class DemoTransport(SocketLink):
             raise Unreachable("The demo has ended.")
         return (FakeWatcher if command == reads_load() else FakeInside)(self._server, node_id)
 
+    async def host_logs(self, node_id: str) -> str:
+        from backends.fake.past.host_logs import host_logs
+
+        if self._server is None:
+            raise Unreachable("The demo has ended.")
+        return await self._server.simulate(lambda world: host_logs(world, node_id))
+
     def open_recording(self) -> RecordedHistory | None:
         """Returns the recording of the demo's night, if its scene has one."""
-        from backends.fake.demo_recording import DemoRecording
+        from backends.fake.past.recording import DemoRecording
 
         started = self._server.server.scene.night_ended if self._server is not None else None
         return None if started is None else DemoRecording(started)
@@ -165,6 +172,9 @@ class DemoNodes:
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
         from backends.exec_results import ExecResult, run_one
 
+        if "dnet-tui-logs" in command:
+            await self._cluster.engine_at(node_id)
+            return Completed(0, (await self._cluster.transport.host_logs(node_id)).encode(), b"")
         request, blank = self._login(node_id, ExecRequest((command,), tty=False)), ExecResult("", "", "", node_id)
         try:
             async with asyncio.timeout(limit):
@@ -198,7 +208,7 @@ class DemoCluster(EngineCluster):
         """The nodes named in ``without_ssh`` are connected only after the user has started the simulated Swarm link."""
         super().__init__(engine_for(demo), **options)
         self._nodes = DemoNodes(self, without_ssh, readonly=readonly) if without_ssh else None
-        self._demo, self._engine_for, self._all = demo, engine_for, False
+        self.transport, self._engine_for, self._all = demo, engine_for, False
         self.subscribe(self._sync_nodes)
 
     @property
@@ -225,7 +235,7 @@ class DemoCluster(EngineCluster):
         for node in self.snapshot.nodes.values() if self._all and self.snapshot.engine is not None else ():
             is_known = node.id in self._others or node.id == self.snapshot.node_id
             if node.state != "down" and not is_known:
-                link = DemoNode(self._demo, node.hostname, partial(self._refuses, node.id))
+                link = DemoNode(self.transport, node.hostname, partial(self._refuses, node.id))
                 self.add(node.id, self._engine_for(link))
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
@@ -248,7 +258,7 @@ class DemoCluster(EngineCluster):
         self._raise_if_down(node_id)
         if self._refuses(node_id):
             raise Unreachable("There is no SSH key for it (simulated).")
-        return self._demo.program(node_id, command)
+        return self.transport.program(node_id, command)
 
     def history(self, name: str) -> Sequence[Load]:
         """Returns recent CPU and network samples of the simulated cluster.

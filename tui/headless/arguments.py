@@ -629,7 +629,7 @@ def _seconds(text: str, name: str) -> float:
 
 def since(text: str, now: float, option: str = "--since") -> float:
     """Parses the value of an option that takes a time. Raises ``UsageError``."""
-    from backends.time_input import parse_time
+    from backends.state.time_input import parse_time
 
     try:
         return parse_time(text, now)

@@ -13,14 +13,19 @@ from backends.fake.http import HttpError, HttpRequest, Stream
 
 @route("GET", "/events")
 def events(api: Api, request: HttpRequest) -> Stream:
-    """Streams Docker events. With ``since``, first replays the buffered events from that time on."""
-    return Stream(_events(api, nanoseconds(request.query.get("since", ""))))
+    """Streams Docker events. With ``since``, first replays the buffered events from that time on.
+
+    With ``until``, which is assumed to be in the past, the stream ends after those.
+    """
+    return Stream(_events(api, *(nanoseconds(request.query.get(name, "")) for name in ("since", "until"))))
 
 
-async def _events(api: Api, since: int) -> AsyncIterator[bytes]:
+async def _events(api: Api, since: int, until: int) -> AsyncIterator[bytes]:
     async with contextlib.aclosing(api.host.bus.follow(since)) as batches:
         async for batch in batches:
-            yield b"".join(encode(event) + b"\n" for event in batch)
+            yield b"".join(encode(event) + b"\n" for event in batch if not until or event["timeNano"] <= until)
+            if until:
+                return
 
 
 @route("GET", "/containers/{id}/logs")

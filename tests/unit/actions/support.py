@@ -28,7 +28,7 @@ from backends.model import (
     Task,
     Volume,
 )
-from backends.time_input import parse_time
+from backends.state.time_input import parse_time
 from tui.actions.exec_targets import ExecTarget
 from tui.actions.spec import ActionContext
 from tui.forms.registry import form

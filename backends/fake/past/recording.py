@@ -9,7 +9,7 @@ from functools import cached_property, lru_cache, partial
 from backends.engine.responses import decode_listing
 from backends.fake.engine_json import Obj, encode
 from backends.fake.make.node import engine_info, engine_version
-from backends.fake.rewind import rewind
+from backends.fake.past.rewind import rewind
 from backends.fake.rows import container_row, service_row
 from backends.fake.scenes import demo
 from backends.fake.scenes.demo_night import LAST_LINES

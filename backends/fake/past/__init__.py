@@ -1,0 +1,1 @@
+"""The demo's past: its recording and its hosts' logs."""
