@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from backends.model.node_reports import ProcessInfo
     from backends.model.routes import KnownRoutes
     from backends.probe.probes import NodeProbePool
-    from backends.traffic.flow import Traffic
+    from backends.traffic.connections import ConnectionTable
 
 
 class Nodes(Protocol):
@@ -172,7 +172,7 @@ class Cluster(Protocol):
         """The history of Docker events."""
 
     @property
-    def traffic(self) -> TrafficSource:
+    def traffic(self) -> ConnectionTable:
         """The containers' network connections, which are collected only on request.
 
         To request them, pass ``watch`` an ``Interest`` with ``traffic`` set.
@@ -243,11 +243,6 @@ class Cluster(Protocol):
 
     async def aclose(self) -> None:
         """Closes all connections. Never hangs."""
-
-
-class TrafficSource(Protocol):
-    def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:
-        """Returns the connections between services or, with ``tasks``, between their tasks."""
 
 
 class RouteSource(Protocol):

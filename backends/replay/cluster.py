@@ -28,6 +28,7 @@ from backends.model import Changes, Event, Key, NetworkCheckFault, Snapshot
 from backends.replay.moment import Moment, NotRecorded, TimeStep, read_moment, read_state
 from backends.replay.periods import Spans
 from backends.state.store import Store
+from backends.traffic.connections import ConnectionTable
 from backends.traffic.flow import Traffic
 
 if TYPE_CHECKING:
@@ -79,10 +80,11 @@ class ReplayedEvents:
         return self.tail(self.total - total)
 
 
-class ReplayedTraffic:
-    """The connections at the replayed time. Implements ``TrafficSource``."""
+class ReplayedTraffic(ConnectionTable):
+    """The connections at the replayed time."""
 
     def __init__(self, moment: Moment) -> None:
+        super().__init__()
         self._moment = moment
 
     def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:

@@ -38,9 +38,10 @@ def press(workspace: Workspace, key: str) -> None:
 
 def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext) -> None:
     """Runs an action, or tells the user why it is not available. Errors are shown, never raised."""
-    if refusal := _refusal(workspace, action, context):
-        is_long = action.changes or (workspace.is_replay and replay_refusal(action))
-        (workspace.show_toast if is_long else workspace.hint)(f"{action.title}: {refusal}")
+    if workspace.refuses_in_replay(replay_refusal(action)):
+        pass
+    elif refusal := _refusal(workspace, action, context):
+        (workspace.show_toast if action.changes else workspace.hint)(f"{action.title}: {refusal}")
     elif not (action.changes and workspace.defer_until_confirmed(lambda: run_action(workspace, action, context))):
         try:
             result = action.run(context)

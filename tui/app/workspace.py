@@ -483,7 +483,7 @@ class Workspace:
         return self.shell_with_keys is None and (origin is None or origin.number == self.input_guard.count)
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        if self._refuses(VIEWS_REFUSED.get(location.view, "")):
+        if self.refuses_in_replay(VIEWS_REFUSED.get(location.view, "")):
             return
         docked = self._docked_page if self._user_navigates else None
         if docked is not None and replace and location.view == docked.location.view:
@@ -540,10 +540,10 @@ class Workspace:
         now = replay.live.session.clock() if replay.live is not None else time.time()
         return resolve_time(text, now, replay.cluster.spans, self.session.clock(), file=replay.live is None)
 
-    def _refuses(self, reason: str) -> bool:
-        """Shows ``reason`` in a replay. This stops what reaches the workspace without an action that is refused."""
+    def refuses_in_replay(self, reason: str) -> bool:
+        """Returns whether this is a replay and there is a ``reason``, which it then shows."""
         if self.is_replay and reason:
-            self.show_toast(f"{reason[0].upper()}{reason[1:]}.")
+            self.show_toast(f"{reason[0].upper()}{reason[1:]}.", replace=True)
         return self.is_replay and bool(reason)
 
     # Input
@@ -689,13 +689,13 @@ class Workspace:
             self.hint("cancelled, nothing was changed")
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        if not self._refuses(NO_CHANGES):
+        if not self.refuses_in_replay(NO_CHANGES):
             self.change_flow.lines(lines, targets, typed, dry)
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
         from tui.app.dialogs import open_prompt
 
-        if not self._refuses(NO_CHANGES):
+        if not self.refuses_in_replay(NO_CHANGES):
             open_prompt(self, what, keys, label)
 
     def start_task(self, work: Coroutine[Any, Any, None], what: str = "task") -> asyncio.Task[None]:
@@ -712,7 +712,7 @@ class Workspace:
     # Shells and other programs
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
-        if not self._refuses(NO_CHANGES):
+        if not self.refuses_in_replay(NO_CHANGES):
             self.shells.run(key, request, one_off=one_off)
 
     @property
