@@ -44,6 +44,8 @@ _log = logging.getLogger("dnet")
 
 #: Maximum number of configuration problems shown at startup.
 _MAX_STARTUP_PROBLEMS = 3
+#: Maximum length of an error that may quote a file.
+_MAX_ERROR = 600
 
 
 class Composition:
@@ -213,11 +215,12 @@ class Composition:
 def _file_session(options: StartOptions) -> Session:
     from tui.app.replay import file_session
     from tui.text.clean import clean
+    from tui.text.fit import cut_text
 
     try:
         return file_session(options.replay, options.at, time.time())
     except BackendError as error:
-        raise StartError(clean(f"{error} {error.hint}".strip())) from None
+        raise StartError(cut_text(clean(f"{error} {error.hint}".strip()), _MAX_ERROR, "m")) from None
 
 
 def _demo_routes(cluster: Cluster) -> RouteSource:

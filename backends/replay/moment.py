@@ -11,6 +11,7 @@ from msgspec import structs
 from backends.errors import BackendError
 from backends.model import EMPTY, Caches, Event, Link, LinkState, Snapshot
 from backends.replay.periods import Spans, nearest_recorded
+from backends.state.fold.draft import stacks_of
 
 if TYPE_CHECKING:
     from backends.model.load import Load
@@ -87,6 +88,7 @@ def read_state(recording: RecordedHistory, at: float) -> Snapshot:
         snapshot,
         link=Link(endpoint=snapshot.link.endpoint, state=LinkState.LIVE, since=at, fresh=at),
         links={node_id: _settled(link) for node_id, link in snapshot.links.items()},
+        stacks=stacks_of(lambda name: getattr(snapshot, name)),  # the views trust their IDs, and a file may lie
         failover="",
         network_faults=(),  # the Overview would test the network again
         caches=Caches(),  # some caches assume that time only moves forwards

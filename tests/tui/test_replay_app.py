@@ -256,7 +256,8 @@ async def test_no_action_changes_runs_or_dials_anything(night: Night, monkeypatc
                 next(iter(all_of(night.state, kind).values())).key for kind in action.kinds if all_of(night.state, kind)
             ]
             if workspace.location.view not in views:
-                await s.go(Location(views[0], tuple(rows[:1]) if views[0] in ("describe", "why", "rollout") else ()))
+                scope = (night.service("mysql"),) if views[0] in ("describe", "why", "rollout") else ()
+                await s.go(Location(views[0], scope))
             workspace.run_action_spec(action, replace(workspace.context(), targets=tuple(sorted(rows)[:1])))
             await s.pilot.pause()
             assert workspace.location.view not in VIEWS_REFUSED, action.id
@@ -284,7 +285,7 @@ def absurd(value: Any, text: str, integer: int, real: float, name: str = "") -> 
     if isinstance(value, bool | Enum | Key | Caches) or value is None:
         return value
     if isinstance(value, str):
-        return value if name.endswith(("id", "ids", "state", "services", "scope", "type", "stream")) else text
+        return value if name.endswith(("id", "ids", "state", "services", "scope", "type", "severity")) else text
     if isinstance(value, int | float):
         return integer if isinstance(value, int) else real
     if isinstance(value, msgspec.Struct):
@@ -312,8 +313,10 @@ async def test_absurd_values_in_a_file_crash_no_view(
         (night.state, demo.events(0, NOW, 20), demo.alarms_at(NOW), demo.traffic_at(NOW, False)), text, integer, real
     )
     with RecordingWriter(tmp_path / "f", text) as writer:
-        writer.write(NOW - 1, night.state)
-        writer.write(NOW, state, events, alarms)
+        writer.write(NOW - 1, replace(night.state, load={}))
+        writer.write(
+            NOW, replace(state, load=absurd(night.state.load, text, min(integer, 10**10), real / 1e3)), events, alarms
+        )
         writer.write_traffic(traffic, by_task=False)
     async with run(file_app(tmp_path / "f")) as s:
         places = [

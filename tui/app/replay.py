@@ -98,8 +98,7 @@ async def open_replay(live: Workspace, at: float, key: Key | None) -> None:
 
 
 def _is_identified(snapshot: Snapshot) -> bool:
-    is_complete = snapshot.engine is not None and (snapshot.swarm is not None or not snapshot.is_manager)
-    return is_complete or bool(snapshot.link.problem or snapshot.manager_problem)
+    return snapshot.engine is not None or bool(snapshot.link.problem)
 
 
 def _open_cluster(session: Session, at: float) -> ReplayCluster:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from backends.model import Kind
 from backends.replay.differences import KINDS, ChangedField, Difference, NotCompared, StateComparison
 from backends.state.wording import listing
@@ -11,6 +13,7 @@ from tui.text.symbols import sym
 
 #: Maximum number of objects listed per kind, of fields per object, and of cells per value.
 MAX_OBJECTS, _MAX_FIELDS, _MAX_VALUE = 2000, 50, 300
+_DIGEST = re.compile(r"(@sha256:[0-9a-f]{12})[0-9a-f]{52}")
 _MARKS = {"added": ("+", "ok"), "removed": ("-", "err"), "changed": ("~", "chg")}
 
 
@@ -55,7 +58,7 @@ def _object_lines(row: Difference, width: int) -> list[Line]:
 def _field_line(change: ChangedField) -> Line:
     name, space, key = change.field.partition(" ")
     label = name.replace("_", " ").replace(".", " ") + space + key
-    before, after = (cut_text(value, _MAX_VALUE, "m") for value in (change.before, change.after))
+    before, after = (cut_text(_DIGEST.sub(r"\1", value), _MAX_VALUE, "m") for value in (change.before, change.after))
     lead = (f"    {cut_text(label, _MAX_VALUE)}: ", "muted")
     if before and after:
         return (lead, (before, ""), (f" {sym('to')} ", "chg"), (after, "strong"))

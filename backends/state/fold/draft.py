@@ -6,7 +6,7 @@ Each mapping of the previous snapshot, such as its services, is copied only when
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import repeat
 from types import MappingProxyType
@@ -264,12 +264,7 @@ class SnapshotDraft:
         return Changes(frozenset(self._keys), frozenset(self._kinds), self.links_changed, len(self.events))
 
     def _rebuild_stacks(self) -> None:
-        members: dict[str, dict[str, list[Any]]] = defaultdict(lambda: defaultdict(list))
-        for field in (*map(FIELDS.__getitem__, _STACKED), "own_configs"):
-            for item in self.field(field).values():
-                if item.stack:
-                    members[item.stack][field].append(item)
-        new = {name: _stack(name, parts) for name, parts in members.items()}
+        new = stacks_of(self.field)
         old = self.base.stacks
         for name in old.keys() | new.keys():
             if old.get(name) != new.get(name):
@@ -277,6 +272,16 @@ class SnapshotDraft:
                 self._maps["stacks"] = new
             else:
                 new[name] = old[name]
+
+
+def stacks_of(objects: Callable[[str], Mapping[str, Any]]) -> dict[str, Stack]:
+    """Derives the stacks from the objects' labels. ``objects`` returns a snapshot's field, such as ``services``."""
+    members: dict[str, dict[str, list[Any]]] = defaultdict(lambda: defaultdict(list))
+    for field in (*map(FIELDS.__getitem__, _STACKED), "own_configs"):
+        for item in objects(field).values():
+            if item.stack:
+                members[item.stack][field].append(item)
+    return {name: _stack(name, parts) for name, parts in members.items()}
 
 
 def _stack(name: str, parts: Mapping[str, Sequence[Any]]) -> Stack:
