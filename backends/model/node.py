@@ -18,7 +18,7 @@ class ManagerStatus(Value, frozen=True, kw_only=True):
     def port(self) -> int:
         """The manager's Raft port; 2377 if unknown."""
         port = self.address.rpartition(":")[2]
-        return int(port) if port.isdecimal() and port != "0" else 2377
+        return int(port) if port.isdecimal() and len(port) <= 5 and port != "0" else 2377
 
 
 class Plugin(Value, frozen=True, kw_only=True):

@@ -21,7 +21,7 @@ import pytest
 from textual.pilot import Pilot
 
 from backends import folders
-from backends.fake.demo_recording import DemoRecording
+from backends.fake.past.recording import DemoRecording
 from backends.model import Caches, Event, Key, Kind, Snapshot
 from backends.recording.reader import RecordingReader, open_recording
 from backends.recording.writer import RecordingWriter
@@ -261,7 +261,8 @@ async def test_no_action_changes_runs_or_dials_anything(night: Night, monkeypatc
             workspace.run_action_spec(action, replace(workspace.context(), targets=tuple(sorted(rows)[:1])))
             await s.pilot.pause()
             assert workspace.location.view not in VIEWS_REFUSED, action.id
-            assert not (workspace.dialog.has_keys or workspace.prompt_pane.is_open), action.id
+            assert not workspace.dialog.has_keys, action.id
+            assert not workspace.prompt_pane.is_open, action.id
             workspace.command.close()
             workspace.filter_input.end()
         for line in ("docker service rm mysql", "plan docker service rm mysql", "scale mysql=2", "recover"):

@@ -143,4 +143,4 @@ def _settings(engine: EngineInfo) -> Iterator[UnusualSetting]:
 
 def _number(version: str) -> tuple[int, ...]:
     parts = version.split(".")
-    return tuple(int(p) for p in parts if p.isdecimal())
+    return tuple(int(p) for p in parts if p.isdecimal() and len(p) < 10)

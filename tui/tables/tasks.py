@@ -192,7 +192,7 @@ def _slot_sort(row: TaskRow, ctx: RenderContext) -> tuple[float, str]:
 
 def _name_sort(row: TaskRow, ctx: RenderContext) -> tuple[str, float]:
     head, _, tail = row.name.rpartition(".")
-    return (head if tail.isdigit() else row.name, float(tail) if tail.isdigit() else 0.0)
+    return (head, float(tail)) if tail.isdecimal() else (row.name, 0.0)
 
 
 def _retention_note(ctx: RenderContext) -> str:

@@ -42,7 +42,7 @@ def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("nodes", listing(nodes, max_items=12) if nodes else port_nodes_text(port, ctx))
     sheet.fact("address", port.host_ip)
     sheet.section("Conflict", port.conflict)
-    sheet.section("How it works", muted(_HOW[port.mode]))
+    sheet.section("How it works", muted(_HOW.get(port.mode, "Unknown publish mode.")))
     command = command_line("docker service inspect" if port.service_id else "docker port", port.name)
     compact = (
         one_row("target", f"{owner_kind} {port.name}, port {port.target}/{port.protocol}", cells=cells),

@@ -67,7 +67,7 @@ def current_revision(stack: Stack, ctx: RenderContext) -> CurrentRevision:
     numbered = {
         int(number): configs[id]
         for id in stack.own_configs
-        if (number := configs[id].labels.get(REVISION_LABEL, "")).isdecimal()
+        if (number := configs[id].labels.get(REVISION_LABEL, "")).isdecimal() and len(number) < 10
     }
     if not numbered:
         return CurrentRevision(changed_by=holder)

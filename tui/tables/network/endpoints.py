@@ -53,7 +53,7 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
 
 def _address_sort(row: EndpointRow, ctx: RenderContext) -> tuple[int, ...]:
     parts = row.ipv4.split(".")
-    return tuple(int(p) for p in parts) if all(p.isdecimal() for p in parts) else (999,)
+    return tuple(int(p) for p in parts) if all(p.isdecimal() and len(p) < 4 for p in parts) else (999,)
 
 
 def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
