@@ -81,6 +81,7 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("events", "print the events of all nodes; --follow streams new ones"),
     ("record", "record the cluster's state, events and metrics until stopped, for replay"),
     ("snapshot", "write a period of the recording to a redacted file, for dnet-tui --replay"),
+    ("timeline", "print what happened in the last hours: outages, crashes and deploys, with their causes"),
     ("plan", "show the effect and API requests of a docker command without running it"),
     ("do", "run a docker command that changes something, and wait until it has converged"),
     ("deploy", "deploy a Compose project as a stack, and record a revision"),

@@ -104,6 +104,10 @@ class NodeProbePool:
         """Whether helper containers may be started; ``None`` until the user has been prompted."""
         self._programs: dict[str, asyncio.Task[tuple[NodeProgram, PrivilegeMethod]]] = {}
 
+    def may_use_sudo(self, node_id: str) -> bool:
+        """Returns whether the user's settings allow ``sudo -n`` on a node."""
+        return self._sudo(node_id)
+
     async def probe(self, node_id: str) -> NodeProgram:
         """Returns a client for the network diagnostics script on a node, starting the script if needed.
 

@@ -14,6 +14,8 @@ class IncidentKind(StrEnum):
     NODE_LOST = "node-lost"
     NODE_REBOOTED = "node-rebooted"
     NODE_DRAINED = "node-drained"
+    TASKS_MOVED = "tasks-moved"
+    """Swarm took tasks off a node, but nothing says whether it was drained, lost, or no longer met a constraint."""
     ENGINE_RESTARTED = "engine-restarted"
     LEADER_CHANGED = "leader-changed"
     QUORUM_LOST = "quorum-lost"

@@ -108,6 +108,13 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _JSON,
         _TIMEOUT,
     ),
+    "timeline": (
+        ("--since", "", "TIME", "start time: 2d, 03:00, 'yesterday 22:00' or 2026-01-31T14:32:07Z; 12h by default"),
+        ("--until", "", "TIME", "end time; now by default"),
+        ("--evidence", "", "", "also print the log lines, events and task states behind each incident"),
+        _JSON,
+        _TIMEOUT,
+    ),
     "exec": (
         _ON_NODE,
         *_PROCESS,
@@ -221,6 +228,7 @@ _USAGE = {
     "trace": "[options] FROM TO[:PORT[/udp]]\n       dnet-tui trace [options] [FROM] URL",
     "capture": "[options] SERVICE|TASK|CONTAINER|NETWORK ...",
     "check": "[options] [CHECK ...]",
+    "timeline": "[options] [NODE|SERVICE|STACK|CONTAINER]",
     "compose": "[options] STACK [FILE]",
     "snapshot": "[options] FILE",
     "cp": "[options] NAME:PATH LOCAL\n       dnet-tui cp [options] LOCAL NAME:PATH",
@@ -363,6 +371,11 @@ _NOTES = {
         "root\non the nodes: through SSH, sudo (if the configuration allows it), --allow-helper or --via-swarm.\n"
         "Exit code: 0 healthy, 1 findings, 2 usage, 3 no response, or no findings but some nodes were not checked.\n"
     ),
+    "timeline": (
+        "Needs no recording: reads the task history, the engines' events, stopped containers, and the engine's and\n"
+        "kernel's logs on the nodes that can be reached. A cause is given only with evidence. What is not known is\n"
+        "listed at the end, with the reason.\n" + _CODES
+    ),
     "events": "Without --since: the last hour, as far as the engines still have it; with --follow only new events.\n",
 }
 #: Sub-commands that take a docker command.
@@ -381,6 +394,7 @@ _MIXED: tuple[str, ...] = (
     "forward",
     "completion",
     "recover",
+    "timeline",
 )
 _MIXED += ("snapshot", "revisions", *STACK_COMMANDS)
 
@@ -400,6 +414,7 @@ class Arguments:
     timeout: float = 10.0
     timeout_given: bool = False
     since: str = ""
+    evidence: bool = False
     until: str = ""
     force: bool = False
     format: str = ""

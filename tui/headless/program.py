@@ -51,6 +51,7 @@ _KINDS = {
     **dict.fromkeys(("check", "plan", "do", "run", "recover", "compose"), frozenset[Kind]()),
     **dict.fromkeys(("revisions", *STACK_COMMANDS), frozenset[Kind]()),
     **dict.fromkeys(("record", "snapshot"), frozenset[Kind]()),
+    "timeline": frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}),
     "trace": frozenset({Kind.TASK, Kind.NETWORK}),
     **dict.fromkeys(("doctor", "firewall"), frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})),
 }
@@ -156,6 +157,8 @@ def _module(args: Arguments) -> str:
         return "execute.exec_nodes" if args.nodes else "execute.exec_all"
     if args.command in ("exec", "run"):
         return f"execute.{args.command}"
+    if args.command == "timeline":
+        return "timeline.command"
     if args.command in ("top", "stats"):
         return "load"
     if args.command in STACK_COMMANDS:

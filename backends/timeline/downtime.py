@@ -1,0 +1,98 @@
+"""Finds the periods in which a service had no running task. Where a time is unknown, the task counts as running."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from backends.model import Service, Task
+from backends.model.task import BEFORE_RUNNING
+from backends.timeline.deploys import ServiceUpdate
+from backends.timeline.nodes import Episode
+from backends.timeline.past import Past
+
+
+class Downtime(NamedTuple):
+    start: float
+    end: float
+    """Infinite if the service is still down."""
+    is_exact: bool
+    """False if it may have been longer."""
+
+
+def find_downtimes(
+    past: Past, episodes: Iterable[Episode], updates: Iterable[ServiceUpdate]
+) -> dict[str, list[Downtime]]:
+    """Returns them by service ID, oldest first."""
+    lost: dict[str, list[tuple[float, float]]] = defaultdict(list)
+    for episode in episodes:
+        if episode.down is not None:
+            lost[episode.node_id].append(episode.down)
+    # Scaling down removes the tasks of the dropped replicas from the history, so earlier periods cannot be judged.
+    known_from = defaultdict(float, past.pruned)
+    for update in updates:
+        if any(_is_scale_down(change) for change in update.changes):
+            known_from[update.service_id] = max(known_from[update.service_id], update.start)
+    tasks: dict[str, list[Task]] = defaultdict(list)
+    for task in past.tasks.values():
+        tasks[task.service_id].append(task)
+    downtimes = {}
+    for service_id, of_service in tasks.items():
+        service = past.services.get(service_id)
+        if (
+            service is None
+            or service.is_job
+            or all(task.desired_state == "running" == task.state for task in of_service)
+        ):
+            continue
+        periods = sorted(filter(None, (_running(past, task, lost.get(task.node_id, ())) for task in of_service)))
+        downtimes[service_id] = [
+            downtime
+            for downtime in _between(periods, _should_run(past, service, of_service))
+            if (past.sources.live and downtime.start >= known_from[service_id]) or _is_recorded(past, downtime)
+        ]
+    return downtimes
+
+
+def _is_scale_down(change: str) -> bool:
+    words = change.split()
+    return len(words) == 4 and words[0] == "replicas" and f"{words[1]:>20}" > f"{words[3]:>20}"
+
+
+def _is_recorded(past: Past, downtime: Downtime) -> bool:
+    return any(
+        start <= downtime.start and min(downtime.end, past.now) <= end for start, end in past.sources.recorded.spans
+    )
+
+
+def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:
+    if service.id not in past.snapshot.services or service.replicas == 0 or service.is_stopped:
+        return False
+    return max(tasks, key=lambda task: task.created or 0.0).state not in ("complete", "shutdown")
+
+
+def _running(past: Past, task: Task, lost: Sequence[tuple[float, float]]) -> tuple[float, float, bool] | None:
+    """Returns when a task may have been running, and whether both times are exact."""
+    if task.state in BEFORE_RUNNING or task.state == "rejected" or task.created is None:
+        return None
+    if task.is_over and (not task.container_id or task.error.startswith("starting container failed")):
+        return None
+    start = past.starts.get(task.id, task.created)
+    end = (task.since or math.inf) if task.is_over else math.inf
+    if task.desired_state != "running" or task.is_over:
+        end = min([end, *(down for down, _ in lost if start < down)])
+    return start, end, task.id in past.starts
+
+
+def _between(periods: Sequence[tuple[float, float, bool]], should_run: bool) -> Iterator[Downtime]:
+    if not periods:
+        return
+    running_until = periods[0][1]
+    for start, end, is_exact in periods[1:]:
+        if start > running_until:
+            yield Downtime(running_until, start, is_exact)
+        running_until = max(running_until, end)
+    if running_until < math.inf and should_run:
+        yield Downtime(running_until, math.inf, True)

@@ -1,0 +1,187 @@
+"""The pure function that turns what was read into a timeline."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from backends.model import Key, Kind
+from backends.redaction import redacted_text
+from backends.state.wording import plural
+from backends.timeline.changes import fold_stacks, with_journal
+from backends.timeline.crashes import disk_incidents, failure_incidents, loop_incident, split_loops
+from backends.timeline.deploys import claim_failed_updates, find_updates, update_incident
+from backends.timeline.downtime import Downtime, find_downtimes
+from backends.timeline.failures import find_failures
+from backends.timeline.gaps import find_gaps
+from backends.timeline.incident import Incident, IncidentKind, Lane, Observation, Timeline
+from backends.timeline.leaders import leader_incidents
+from backends.timeline.nodes import Episode, claim_failures, episode_incident, find_episodes
+from backends.timeline.past import TOLERANCE, Past, seconds_text
+from backends.timeline.sources import Sources
+
+#: Incidents that start within this many seconds of each other happened at the same time.
+_SAME_TIME = 30.0
+_MAX_CONCURRENT = _MAX_DOWNTIMES = 3
+#: An incident keeps its first and its last observations.
+_FIRST_EVIDENCE, _LAST_EVIDENCE = 15, 25
+_MAX_TEXT, _MAX_EVIDENCE_TEXT = 300, 1000
+#: Seconds after a drain or a deploy within which its tasks stop.
+_STOPPING = 60.0
+
+
+def fold_timeline(sources: Sources) -> Timeline:
+    past = Past(sources)
+    failures = find_failures(past)
+    leadership = leader_incidents(past)
+    episodes = find_episodes(past, [(each.start, math.inf if each.end is None else each.end) for each in leadership])
+    updates = find_updates(past)
+    disks = list(disk_incidents(past, failures))
+    # A rollback ends its tasks' failures, but they go on after a paused update.
+    failures = claim_failed_updates([update for update in updates if update.is_rollback], failures)
+    loops, others = split_loops(past, failures)
+    paused = [update for update in updates if not update.is_rollback]
+    claim_failed_updates(paused, [failure for loop in loops for failure in loop])
+    explained = {failure for _, failed in disks for failure in failed}
+    others = claim_failures(episodes, [each for each in claim_failed_updates(paused, others) if each not in explained])
+    incidents = [
+        *leadership,
+        *(episode_incident(past, episode) for episode in episodes),
+        *fold_stacks(past, [update_incident(past, update) for update in updates]),
+        *(incident for incident, _ in disks),
+        *filter(None, (loop_incident(past, loop) for loop in loops)),
+        *failure_incidents(past, others),
+    ]
+    incidents = [incident for incident in with_journal(past, incidents) if _is_in_period(past, incident)]
+    incidents.sort(key=lambda incident: (incident.start, incident.id))
+    downtimes = find_downtimes(past, episodes, updates)
+    incidents = [_presentable(incident) for incident in _with_downtimes(past, incidents, downtimes)]
+    names = {failure.subject: failure.name for failure in failures if failure.subject.kind is Kind.CONTAINER}
+    spans = ((max(start, past.since), min(end, past.until)) for start, end in sources.recorded.spans)
+    return Timeline(
+        since=past.since,
+        until=past.until,
+        lanes=tuple(_lanes(past, incidents, episodes, downtimes, names)),
+        incidents=tuple(_with_concurrent(incidents)),
+        gaps=tuple(sorted(find_gaps(past), key=lambda gap: (gap.start, gap.end))),
+        recorded=tuple((start, end) for start, end in spans if start <= end),
+        pending=sources.pending,
+    )
+
+
+def _is_in_period(past: Past, incident: Incident) -> bool:
+    if incident.kind is IncidentKind.NODE_DRAINED:
+        return past.is_current(incident.start)
+    return incident.start <= past.until and (incident.end is None or incident.end >= past.since)
+
+
+def _with_downtimes(
+    past: Past, incidents: Sequence[Incident], downtimes: Mapping[str, list[Downtime]]
+) -> Iterator[Incident]:
+    """Names each downtime as an effect of the last incident of its service that had begun by then."""
+    of_service: dict[str, list[Incident]] = defaultdict(list)
+    for incident in incidents:
+        for key in incident.lanes:
+            of_service[key.id].append(incident)
+    caused: dict[str, dict[str, list[Downtime]]] = defaultdict(lambda: defaultdict(list))
+    for service_id, periods in downtimes.items():
+        candidates = of_service[service_id]
+        starts = [incident.start for incident in candidates]
+        for period in periods:
+            if (index := bisect_right(starts, period.start + 0.5) - 1) < 0:
+                continue
+            incident = candidates[index]
+            is_planned = incident.kind in (IncidentKind.NODE_DRAINED, IncidentKind.TASKS_MOVED)
+            last = incident.start + _STOPPING if is_planned else math.inf if incident.end is None else incident.end
+            if period.start <= last + TOLERANCE and incident.kind is not IncidentKind.CRASH_LOOP:
+                caused[incident.id][service_id].append(period)
+    for incident in incidents:
+        effects = []
+        for service_id, periods in caused.get(incident.id, {}).items():
+            seconds, name = sum(period.end - period.start for period in periods), past.service_name(service_id)
+            at_least = "" if all(period.is_exact for period in periods) else "at least "
+            if seconds >= 1:
+                effects.append(
+                    (
+                        seconds,
+                        f"{name} is still down"
+                        if seconds == math.inf
+                        else f"{name} was down for {at_least}{seconds_text(seconds)}",
+                    )
+                )
+        texts = [text for _, text in sorted(effects, key=lambda effect: -effect[0])]
+        if len(texts) > _MAX_DOWNTIMES + 1:
+            texts[_MAX_DOWNTIMES:] = [f"{len(texts) - _MAX_DOWNTIMES} more services were down"]
+        yield replace(incident, effects=(*incident.effects, *texts)) if texts else incident
+
+
+def _safe(text: str, limit: int = _MAX_TEXT) -> str:
+    text = redacted_text(text[: 4 * _MAX_EVIDENCE_TEXT])
+    return text if len(text) <= limit else f"{text[: limit - 1]}…"
+
+
+def _presentable(incident: Incident) -> Incident:
+    """Orders, limits and redacts an incident's texts."""
+    evidence = sorted(dict.fromkeys(incident.evidence), key=lambda seen: seen.at)
+    if (omitted := len(evidence) - _FIRST_EVIDENCE - _LAST_EVIDENCE) > 1:
+        text = f"{plural(omitted, 'more observation')} left out"
+        evidence[_FIRST_EVIDENCE:-_LAST_EVIDENCE] = [
+            Observation(at=evidence[_FIRST_EVIDENCE].at, source="timeline", text=text)
+        ]
+    return replace(
+        incident,
+        title=_safe(incident.title),
+        cause=_safe(incident.cause),
+        effects=tuple(map(_safe, incident.effects)),
+        evidence=tuple(replace(seen, text=_safe(seen.text, _MAX_EVIDENCE_TEXT)) for seen in evidence),
+    )
+
+
+def _with_concurrent(incidents: Sequence[Incident]) -> Iterator[Incident]:
+    """Gives each problem without a complete explanation the incidents that began at about the same time."""
+    starts = [incident.start for incident in incidents]
+    for index, incident in enumerate(incidents):
+        if incident.severity == "chg" or incident.started_earlier:
+            yield incident
+            continue
+        first = max(bisect_left(starts, incident.start - _SAME_TIME), index - _MAX_CONCURRENT)
+        last = min(bisect_right(starts, incident.start + _SAME_TIME), index + _MAX_CONCURRENT + 1)
+        near = [other for other in incidents[first:last] if other is not incident and not other.started_earlier]
+        near.sort(key=lambda other: abs(other.start - incident.start))
+        yield replace(incident, concurrent=tuple(other.title for other in near[:_MAX_CONCURRENT]))
+
+
+def _lanes(
+    past: Past,
+    incidents: Sequence[Incident],
+    episodes: Sequence[Episode],
+    downtimes: Mapping[str, list[Downtime]],
+    container_names: Mapping[Key, str],
+) -> Iterator[Lane]:
+    outages = defaultdict(list, {id: [period[:2] for period in periods] for id, periods in downtimes.items()})
+    for episode in episodes:
+        if episode.down is not None:
+            outages[episode.node_id].append(episode.down)
+    keys = {key for incident in incidents for key in incident.lanes}
+    keys |= {Key(Kind.NODE, id) for id in (*past.sources.nodes, *past.snapshot.nodes)}
+    keys |= {service.key for service in past.snapshot.services.values() if not service.is_one_off}
+    names = {
+        key: past.service_name(key.id)
+        if key.kind is Kind.SERVICE
+        else container_names.get(key) or past.names.get(key) or key.id[:12]
+        for key in keys
+    }
+    order = (Kind.NODE, Kind.SERVICE, Kind.CONTAINER)
+    for key in sorted(keys, key=lambda key: (order.index(key.kind), names[key], key.id)):
+        item = past.nodes.get(key.id) or past.services.get(key.id)
+        periods = ((max(start, past.since), min(end, past.until)) for start, end in sorted(outages[key.id]))
+        yield Lane(
+            key=key,
+            name=names[key],
+            created=past.swarm_time(item.created) if item is not None else None,
+            outages=tuple((start, end) for start, end in periods if start < end),
+        )

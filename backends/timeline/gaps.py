@@ -1,0 +1,148 @@
+"""Finds the periods that a source no longer covers."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Sequence
+
+from msgspec.structs import replace
+
+from backends.model import Key, Kind
+from backends.timeline.host_logs import HostLog, HostReport
+from backends.timeline.incident import HistoryGap
+from backends.timeline.past import ENGINE_LOG, EVENTS, KERNEL_LOG, RECORDING, TASK_HISTORY, TOLERANCE, Past
+from backends.timeline.sources import NodeSources, Unread
+
+#: An engine keeps 256 events of both scopes together. It hides a few from clients with an older API version.
+_FULL_BUFFER = 250
+_RECORD = "`dnet-tui record` keeps a complete history."
+_GROUPS = "Add your user to the group adm or systemd-journal there, or set ssh_sudo."
+
+
+def events_start(past: Past, node_id: str) -> tuple[float, str]:
+    """Returns the time from which an engine's buffer is complete, and why it has no earlier events."""
+    node = past.read[node_id]
+    local = [event.time for event in node.events if event.scope != "swarm"]
+    oldest = min(local or [event.time for event in node.events], default=None)
+    if oldest is not None and len(node.events) >= _FULL_BUFFER:
+        return past.local_time(oldest, node_id), "the engine keeps only its last 256 events"
+    if node.engine_start is not None:
+        is_first = node.first_start is not None and node.engine_start - node.first_start < TOLERANCE
+        start = -math.inf if is_first else past.local_time(node.engine_start, node_id)
+        return start, "the engine lost its events when it was restarted"
+    start = past.now if oldest is None else past.local_time(oldest, node_id)
+    return start, "the engine has no earlier events, and may have been restarted"
+
+
+def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -> float:
+    """Returns the time from which all failures of a service or container are known, for those around ``at``."""
+    starts = [start for start, end in past.sources.recorded.spans if start <= at <= end]
+    if not past.sources.live:
+        return min(starts, default=at)
+    if subject.kind is Kind.SERVICE:
+        logs = max((past.log_start(node_id) for node_id in past.sources.nodes), default=math.inf)
+        history = past.pruned.get(subject.id, -math.inf) if subject.id in past.snapshot.services else math.inf
+        return min(logs, history, *starts)
+    return min([max(events_start(past, id)[0] if id in past.read else math.inf for id in node_ids), *starts])
+
+
+def find_gaps(past: Past) -> Iterator[HistoryGap]:
+    """Yields the gaps within the period. What the recording covers is no gap."""
+    sources = past.sources
+    spans = [(max(start, sources.recorded.events_from), end) for start, end in sources.recorded.spans]
+    spans = [(start, end) for start, end in spans if start < end]
+    recorded_nodes = {past.snapshot.node_id, *(event.node_id for event in sources.recorded.events)}
+    for gap in _all_gaps(past):
+        is_node = gap.lane is not None and gap.lane.kind is Kind.NODE
+        start, end = max(gap.start, past.since, _created(past, gap.lane)), min(gap.end, past.until)
+        covered = sources.recorded.spans if gap.source == TASK_HISTORY else spans
+        for part_start, part_end, is_recorded in _parts(start, end, covered):
+            has_events = gap.source == EVENTS and (not is_node or (gap.lane and gap.lane.id in recorded_nodes))
+            is_filled = is_recorded and (has_events or gap.source in (TASK_HISTORY, RECORDING))
+            if part_end - part_start >= 1 and not is_filled:
+                yield replace(gap, start=part_start, end=part_end, total=gap.total and not is_recorded)
+
+
+def _created(past: Past, lane: Key | None) -> float:
+    item = past.snapshot.swarm if lane is None else past.nodes.get(lane.id) or past.services.get(lane.id)
+    return (past.swarm_time(item.created) if item is not None else None) or 0.0
+
+
+def _parts(start: float, end: float, spans: Sequence[tuple[float, float]]) -> Iterator[tuple[float, float, bool]]:
+    """Splits a period into the parts outside and inside ``spans``."""
+    for span_start, span_end in spans:
+        if span_end > start and span_start < end:
+            yield start, max(start, span_start), False
+            yield max(start, span_start), min(end, span_end), True
+            start = min(end, span_end)
+    yield start, end, False
+
+
+def _split(gap: HistoryGap, others_start: float) -> Iterator[HistoryGap]:
+    """Marks the part of a gap before any other source starts as total."""
+    yield replace(gap, end=min(gap.end, others_start), total=True)
+    yield replace(gap, start=max(gap.start, others_start))
+
+
+def _all_gaps(past: Past) -> Iterator[HistoryGap]:
+    sources = past.sources
+    whole = HistoryGap(start=past.since, end=past.until, source=RECORDING, reason="nothing was recorded", total=True)
+    if sources.recorded.events_from:
+        reason = "the recording has too many events for one timeline"
+        hint = "Choose a shorter period."
+        end = sources.recorded.events_from
+        yield HistoryGap(start=past.since, end=end, source="recorded events", reason=reason, hint=hint)
+    for source, unread in sources.unread.items():
+        yield HistoryGap(start=past.since, end=past.until, source=source, reason=unread.reason, hint=unread.hint)
+    if not sources.live:
+        yield whole
+        return
+    managers = [id for id in past.read if id in past.nodes and past.nodes[id].role == "manager"]
+    swarm_start, reason = min((events_start(past, id) for id in managers), default=(math.inf, ""))
+    if managers:
+        reason = f"changes of nodes and services may be missing: {reason}"
+        yield HistoryGap(start=past.since, end=swarm_start, source=EVENTS, reason=reason, hint=_RECORD)
+    for node_id, node in sources.nodes.items():
+        lane = Key(Kind.NODE, node_id)
+        if isinstance(node, Unread):
+            gap = replace(whole, lane=lane, source="engine", reason=node.reason, hint=node.hint, total=False)
+            yield from _split(gap, swarm_start)
+        else:
+            yield from _node_gaps(past, lane, node, swarm_start)
+    logs_start = min(map(past.log_start, past.read), default=math.inf)
+    for service_id, end in past.pruned.items():
+        reason = "Swarm has removed older tasks from its history"
+        hint = "`docker swarm update --task-history-limit` keeps more of them."
+        lane = Key(Kind.SERVICE, service_id)
+        gap = HistoryGap(start=past.since, end=end, lane=lane, source=TASK_HISTORY, reason=reason, hint=hint)
+        yield from _split(gap, logs_start)
+
+
+def _node_gaps(past: Past, lane: Key, node: NodeSources, swarm_start: float) -> Iterator[HistoryGap]:
+    start, reason = events_start(past, lane.id)
+    gap = HistoryGap(start=past.since, end=start, lane=lane, source=EVENTS, reason=reason, hint=_RECORD)
+    yield from _split(gap, min(swarm_start, past.log_start(lane.id)))
+    if node.uninspected:
+        reason = f"{node.uninspected} stopped containers were not inspected"
+        yield replace(gap, end=past.until, source="containers", reason=reason, hint="")
+    if not isinstance(node.host, HostReport):
+        yield replace(gap, end=past.until, source="logs", reason=node.host.reason, hint=node.host.hint)
+        return
+    for source, log in ((ENGINE_LOG, node.host.engine), (KERNEL_LOG, node.host.kernel)):
+        end = past.until if log.start is None else past.local_time(log.start, lane.id)
+        reason, hint = _log_problem(log)
+        yield replace(gap, end=end, source=source, reason=reason, hint=hint)
+
+
+def _log_problem(log: HostLog) -> tuple[str, str]:
+    if log.origin == "denied":
+        return "your user may not read it", _GROUPS
+    if log.origin == "none":
+        return "it is neither in the journal nor in /var/log", ""
+    if log.truncated:
+        return "it has too many messages; only the newest were read", "Choose a shorter period."
+    if log.start is None:
+        return "its times are in an unknown format", ""
+    if log.origin == "journal":
+        return "the journal has no earlier entries", "Storage=persistent in journald.conf keeps it across reboots."
+    return "the log files have no earlier lines", ""

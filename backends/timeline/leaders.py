@@ -1,0 +1,129 @@
+"""Finds leader changes and losses of the quorum."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from itertools import pairwise
+
+from backends.model import Key, Kind
+from backends.timeline.incident import Incident, IncidentKind, Observation
+from backends.timeline.log_messages import Topic
+from backends.timeline.past import RECORDING, Logged, Past, runs, seconds_text
+
+#: Seconds that an ordinary election may take. Raft's timeout is random, between 10 and 20 s by default.
+_ELECTION = 25.0
+#: Seconds within which the sources report one election.
+_SAME_ELECTION = 5.0
+
+
+def leader_incidents(past: Past) -> list[Incident]:
+    return [*_leader_changes(past), *_quorum_losses(past)]
+
+
+def _managers(past: Past, at: float) -> list[str]:
+    managers = (node for node in past.nodes.values() if node.role == "manager")
+    return [node.id for node in managers if (past.swarm_time(node.created) or 0.0) <= at]
+
+
+def dispatcher_starts(past: Past) -> list[Observation]:
+    """Returns the times at which a leader took office. It marks all nodes as unknown until they register again."""
+    events = [event for event in past.events["node"] if event.attributes.get("state.new") == "unknown"]
+    return [past.event_observation(run[0]) for run in runs(events, lambda event: event.at, _SAME_ELECTION)]
+
+
+def _leader_changes(past: Past) -> Iterator[Incident]:
+    #: The time, the new leader if known, the previous one if known, and the evidence.
+    signs: list[tuple[float, str, str, Observation]] = []
+    last_seen: dict[str, str] = {}
+    for line in past.logged[Topic.LEADERSHIP]:
+        # Without a leader, SwarmKit logs a phrase in place of the ID.
+        old, new = (text if " " not in text else "" for text in (line.fields["old"], line.fields["new"]))
+        is_restart = line.fields["old"].startswith("not yet")
+        old = "" if is_restart else old or last_seen.get(line.node_id, "")
+        last_seen[line.node_id] = new or old
+        if new and (old or not is_restart or new == line.node_id):
+            signs.append((line.at, new, old, line.observation))
+    signs += [(seen.at, "", "", seen) for seen in dispatcher_starts(past)]
+    for event in past.events["node"]:
+        if event.attributes.get("leader.new") == "true":
+            signs.append((event.at, event.id, "", past.event_observation(event)))
+    leaders = [(at, node) for at, node in past.sources.recorded.nodes if node.is_leader]
+    for (_, before), (at, after) in pairwise(leaders):
+        if before.id != after.id:
+            seen = Observation(at=at, source=RECORDING, node=after.name, text=f"{after.name} is the leader")
+            signs.append((at, after.id, before.id, seen))
+    leader = ""
+    for run in runs(signs, lambda sign: sign[0], _SAME_ELECTION):
+        at = run[0][0]
+        new = next((sign[1] for sign in reversed(run) if sign[1]), "")
+        old, leader = next((sign[2] for sign in run if sign[2]), leader), new
+        if (new and new == old) or (not old and len(_managers(past, at)) < 2):
+            continue
+        title = f"{past.node_name(new)} became the leader" if new else "the managers elected a leader"
+        yield Incident(
+            id=f"leader/{int(at)}",
+            kind=IncidentKind.LEADER_CHANGED,
+            severity="warn",
+            start=at,
+            end=at,
+            title=f"{title}, after {past.node_name(old)}" if old else title,
+            lanes=tuple(Key(Kind.NODE, id) for id in filter(None, (new, old))),
+            evidence=tuple(sign[3] for sign in run),
+        )
+
+
+def _next_election(past: Past, loss: Logged) -> Logged | None:
+    """Returns the election that ended a loss of the leader. A leader that was cut off may notice it afterwards."""
+    term = int(loss.fields["term"])
+    elections = past.logged[Topic.ELECTED]
+    return next((line for line in elections if line.at >= loss.at or int(line.fields["term"]) > term), None)
+
+
+def _quorum_losses(past: Past) -> Iterator[Incident]:
+    engine = past.snapshot.engine
+    error = engine.swarm.error if engine is not None and past.sources.live else ""
+    is_lost_now = "does not have a leader" in error
+    periods: dict[float, list[Logged]] = {}
+    for loss in past.logged[Topic.LEADER_LOST]:
+        election = _next_election(past, loss)
+        end = math.inf if election is None else election.at
+        if end - loss.at > _ELECTION and (election is not None or is_lost_now):
+            periods.setdefault(end, [election] if election else []).append(loss)
+    for end, lines in periods.items():
+        first = min(lines, key=lambda line: line.at)
+        managers = _managers(past, first.at)
+        # One manager's log cannot tell a lost quorum from that manager's being cut off from the others.
+        is_proven = 2 * sum(past.log_start(id) <= first.at for id in managers) > len(managers) > 0
+        subject = "the swarm" if is_proven else past.node_name(first.node_id)
+        title = (
+            f"{subject} has no leader"
+            if end == math.inf
+            else f"{subject} had no leader for {seconds_text(end - first.at)}"
+        )
+        yield Incident(
+            id=f"quorum/{int(first.at)}",
+            kind=IncidentKind.QUORUM_LOST,
+            severity="err",
+            start=first.at,
+            end=None if end == math.inf else end,
+            title=title,
+            cause="quorum lost" if is_proven else "it did not reach a majority of the managers",
+            lanes=tuple(dict.fromkeys(Key(Kind.NODE, id) for id in (first.node_id, *managers))),
+            evidence=tuple(line.observation for line in lines),
+        )
+    if is_lost_now and math.inf not in periods:
+        node_id = past.snapshot.node_id
+        name, at = past.node_name(node_id), min(past.now, past.until)
+        if past.until > past.now - _ELECTION:
+            yield Incident(
+                id="quorum/now",
+                kind=IncidentKind.QUORUM_LOST,
+                severity="err",
+                start=at,
+                started_earlier=True,
+                title=f"{name} has no leader",
+                cause="it does not reach a majority of the managers",
+                lanes=(Key(Kind.NODE, node_id),),
+                evidence=(Observation(at=at, source="engine", node=name, text=error),),
+            )

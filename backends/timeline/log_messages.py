@@ -1,0 +1,102 @@
+"""Recognizes messages in the logs of the engine and the kernel.
+
+The wording is that of moby (``daemon/command``, ``daemon/monitor.go``), SwarmKit (``agent``, ``node``,
+``manager/dispatcher``), etcd's raft and Linux (``mm/oom_kill.c``).
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum, auto
+
+from backends.model import Value
+
+
+class Topic(Enum):
+    ENGINE_STARTED = auto()
+    ENGINE_STOPPING = auto()
+    TASK_ERROR = auto()
+    CONTAINER_RESTARTED = auto()
+    HEARTBEAT_FAILED = auto()
+    HEARTBEAT_EXPIRED = auto()
+    REGISTERED = auto()
+    LEADERSHIP = auto()
+    ELECTED = auto()
+    LEADER_LOST = auto()
+    NO_SPACE = auto()
+    BOOT = auto()
+    OOM_CONTEXT = auto()
+    OOM_VICTIM = auto()
+
+
+class LogMessage(Value, frozen=True, kw_only=True):
+    topic: Topic
+    fields: dict[str, str]
+    """The line's own fields, such as ``task.id``, and the named parts of its message."""
+
+
+#: Extended regular expressions for grep and awk, without backslashes. They select a superset of what is recognized.
+ENGINE_FILTER = (
+    'msg"?[=:]"(Starting up|Processing signal .(terminated|interrupt)|fatal task error|restarting container'
+    "|heartbeat to manager|heartbeat expiration for [a-z]+ [a-z0-9]+|worker [a-z0-9]+ was successfully registered"
+    "|leadership changed from|raft.node: [0-9a-f]+ (elected|changed|lost) leader)|[Nn]o space left on device"
+)
+KERNEL_FILTER = "Linux version [0-9]|oom-kill:constraint=|Killed process [0-9]"
+
+_ENGINE_MESSAGES = tuple(
+    (topic, re.compile(pattern))
+    for topic, pattern in (
+        (Topic.ENGINE_STARTED, r"Starting up$"),
+        (Topic.ENGINE_STOPPING, r"Processing signal '(terminated|interrupt)'"),
+        (Topic.TASK_ERROR, r"fatal task error$"),
+        (Topic.CONTAINER_RESTARTED, r"restarting container$"),
+        (Topic.HEARTBEAT_FAILED, r"heartbeat to manager .* failed$"),
+        (Topic.HEARTBEAT_EXPIRED, r"heartbeat expiration for (node|worker) (?P<subject>\w+)"),
+        (Topic.REGISTERED, r"worker (?P<subject>\w+) was successfully registered"),
+        (Topic.LEADERSHIP, r"leadership changed from (?P<old>.+) to (?P<new>.+)"),
+        (Topic.ELECTED, r"raft\.node: \w+ (elected|changed) leader .* at term (?P<term>[0-9]{1,18})$"),
+        (Topic.LEADER_LOST, r"raft\.node: \w+ lost leader \w+ at term (?P<term>[0-9]{1,18})$"),
+    )
+)
+_KERNEL_MESSAGES = tuple(
+    (topic, re.compile(rf"(?:\[ *[\d.]+\] )?{pattern}"))
+    for topic, pattern in (
+        (Topic.BOOT, r"Linux version \d"),
+        (
+            Topic.OOM_CONTEXT,
+            r"oom-kill:constraint=(?P<constraint>\w+),.*?(?:oom_memcg=(?P<limited>[^,]*),)?"
+            r"task_memcg=(?P<cgroup>[^,]*),task=(?P<process>.*),pid= *(?P<pid>\d+)",
+        ),
+        (Topic.OOM_VICTIM, r"(?:(?P<scope>[\w ()]+): )?Killed process (?P<pid>\d+) \((?P<process>.*?)\)"),
+    )
+)
+_TEXT_FIELD = re.compile(r'([\w.]+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
+_JSON_FIELD = re.compile(r'"([\w.]+)":(?:"((?:[^"\\]|\\.)*)"|([\w.-]*))')
+#: The IDs at the end of a line whose middle was cut out, so that its quotes may not pair up.
+_TRAILING_ID = re.compile(r'[ ,]"?((?:service|task)\.id)"?[=:]"?(\w+)')
+#: ENOSPC also reports exhausted cgroups and inotify watches.
+_NOT_A_DISK = re.compile(r"cgroup|inotify|watch|keyring|/dev/shm|/dev/mqueue", re.IGNORECASE)
+
+
+def is_disk_full(error: str) -> bool:
+    return "no space left on device" in error.lower() and not _NOT_A_DISK.search(error)
+
+
+def engine_message(line: str) -> LogMessage | None:
+    """Recognizes a line of dockerd, in its text or JSON format. Text inside another field never counts as a message."""
+    fields: dict[str, str] = {}
+    for name, quoted, bare in (_JSON_FIELD if line.startswith("{") else _TEXT_FIELD).findall(line):
+        fields.setdefault(name, re.sub(r'\\(["\\])', r"\1", quoted) or bare)
+    if " ... " in line:
+        fields.update(_TRAILING_ID.findall(line))
+    for topic, pattern in _ENGINE_MESSAGES:
+        if match := pattern.match(fields.get("msg", "")):
+            return LogMessage(topic=topic, fields=fields | match.groupdict(""))
+    return LogMessage(topic=Topic.NO_SPACE, fields=fields) if is_disk_full(line) else None
+
+
+def kernel_message(line: str) -> LogMessage | None:
+    for topic, pattern in _KERNEL_MESSAGES:
+        if match := pattern.match(line):
+            return LogMessage(topic=topic, fields=match.groupdict(""))
+    return None

@@ -1,0 +1,391 @@
+"""Finds what happened to nodes: outages, reboots, engine restarts and drains, with the tasks that they moved."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from backends.model import Key, Kind, Node, Task
+from backends.state.severity import Severity
+from backends.state.wording import listing, plural
+from backends.timeline.crashes import evidence_of
+from backends.timeline.failures import Failure
+from backends.timeline.incident import Incident, IncidentKind, Observation
+from backends.timeline.log_messages import Topic
+from backends.timeline.past import RECORDING, TOLERANCE, Past, runs, seconds_text
+
+#: Seconds that Swarm may take to notice that a node is gone, and that a node may take to report after its return.
+_NOTICE, _RETURN = 30.0, 30.0
+#: Seconds from a boot to the engine's start, and from its shutdown to a start that belongs to the same restart.
+_BOOT = 300.0
+#: Seconds within which the times of a boot or an engine start from two sources describe the same one.
+_SAME_BOOT, _SAME_START = 60.0, 120.0
+#: The exit code that a starting engine gives to the containers that it finds dead.
+_FOUND_DEAD = 255
+_ABSENCES = (IncidentKind.NODE_LOST, IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED)
+
+
+@dataclass(slots=True, kw_only=True)
+class Episode:
+    """A period in which a node was out of service."""
+
+    kind: IncidentKind
+    node_id: str
+    start: float
+    end: float | None
+    started_earlier: bool = False
+    down: tuple[float, float] | None = None
+    """The period in which Swarm listed the node as down."""
+    title: str = ""
+    cause: str = ""
+    notes: list[str] = field(default_factory=list)
+    moved: list[Task] = field(default_factory=list)
+    failures: list[Failure] = field(default_factory=list)
+    evidence: list[Observation] = field(default_factory=list)
+
+    def includes(self, at: float, before: float = TOLERANCE, after: float = TOLERANCE) -> bool:
+        return self.start - before <= at <= (math.inf if self.end is None else self.end + after)
+
+    def extend(self, start: float, end: float) -> None:
+        self.start, self.end = min(self.start, start), None if self.end is None else max(self.end, end)
+
+
+def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list[Episode]:
+    """``leaderless`` has the periods in which heartbeats failed because of the managers."""
+    changes = _changes(past)
+    by_node = {}
+    for node_id in dict.fromkeys((*past.sources.nodes, *past.nodes, *changes)):
+        of_node = _from_states(past, node_id, changes.get(node_id, []))
+        restarts = list(_restarts(past, node_id))
+        _add_evictions(past, node_id, of_node, restarts)
+        _add_current_state(past, node_id, of_node)
+        for restart in restarts:
+            _add_restart(restart, of_node)
+        by_node[node_id] = of_node
+    managers = [by_node[id] for id, node in past.nodes.items() if node.role == "manager"]
+    absent = [each for of_node in managers for each in of_node if each.kind in _ABSENCES]
+    excused = [*leaderless, *((each.start, each.end or each.start) for each in absent)]
+    for node_id, of_node in by_node.items():
+        _add_heartbeats(past, node_id, of_node, excused)
+    return [episode for of_node in by_node.values() for episode in of_node]
+
+
+_Change = tuple[float, str, Observation]
+
+
+def _changes(past: Past) -> dict[str, list[_Change]]:
+    """Returns each node's new states and availabilities, oldest first."""
+    changes: dict[str, list[_Change]] = defaultdict(list)
+    for event in past.events["node"]:
+        values = [event.attributes.get(name) for name in ("state.new", "availability.new")]
+        for value in ["removed"] if event.action == "remove" else filter(None, values):
+            changes[event.id].append((event.at, value, past.event_observation(event)))
+    previous: dict[str, Node] = {}
+    for at, node in past.sources.recorded.nodes:
+        old, previous[node.id] = previous.get(node.id, node), node
+        at = min(at, past.swarm_time(node.updated) or at)
+        for before, after in ((old.state, node.state), (old.availability, node.availability)):
+            if before != after and not any(
+                value == after and abs(time - at) < _NOTICE for time, value, _ in changes[node.id]
+            ):
+                text = f"node {node.name}: {before} → {after}"
+                changes[node.id].append((at, after, Observation(at=at, source=RECORDING, node=node.name, text=text)))
+    for line in past.logged[Topic.HEARTBEAT_EXPIRED]:
+        changes[line.fields["subject"]].append((line.at, "down", line.observation))
+    for line in past.logged[Topic.REGISTERED]:
+        changes[line.fields["subject"]].append((line.at, "registered", line.observation))
+    return {node_id: sorted(of_node, key=lambda change: change[0]) for node_id, of_node in changes.items()}
+
+
+def _from_states(past: Past, node_id: str, changes: Sequence[_Change]) -> list[Episode]:
+    episodes: list[Episode] = []
+    node = past.snapshot.nodes.get(node_id)
+    for kind, begins, ends, still_holds in (
+        (IncidentKind.NODE_LOST, "down", ("ready", "registered", "removed"), node and node.state != "ready"),
+        (IncidentKind.NODE_DRAINED, "drain", ("active", "pause", "removed"), node and node.availability == "drain"),
+    ):
+        current: Episode | None = None
+        for at, value, observation in changes:
+            if value == begins and current is None:
+                current = Episode(kind=kind, node_id=node_id, start=at, end=None)
+                episodes.append(current)
+            if current is not None and (value == begins or value in ends):
+                current.evidence.append(observation)
+            if current is not None and value in ends:
+                current.end, current = at, None
+        if current is not None and not still_holds:
+            current.end = current.start  # the end is unknown
+    for episode in episodes:
+        if episode.kind is IncidentKind.NODE_LOST and episode.end != episode.start:
+            episode.down = episode.start, past.now if episode.end is None else episode.end
+    return episodes
+
+
+def _evicted(past: Past, node_id: str) -> Iterator[tuple[float, Task]]:
+    """Yields the tasks that Swarm replaced although they had neither ended nor were outdated, with that time."""
+    for task in past.tasks_on.get(node_id, ()):
+        new = past.successors.get(task.id)
+        if new is None or new.created is None or not task.slot or past.sources.task_changes.get(new.id):
+            continue
+        has_ended = task.is_over and task.state not in ("shutdown", "orphaned")
+        if not has_ended or (task.since or 0.0) > new.created + TOLERANCE:
+            yield new.created, task
+
+
+def _add_evictions(past: Past, node_id: str, episodes: list[Episode], restarts: Sequence[Episode]) -> None:
+    """Assigns moved tasks to episodes, and adds the episodes of which nothing else is left."""
+    for run in runs(_evicted(past, node_id), lambda eviction: eviction[0], 0.5):
+        at, tasks = run[0][0], [task for _, task in run]
+        during = (each for each in episodes if each.includes(at, _NOTICE if each.down else TOLERANCE))
+        episode = min(during, key=lambda each: abs(each.start - at), default=None)
+        if episode is None:
+            is_same_spec = any(past.successors[task.id].id in past.sources.task_changes for task in tasks)
+            episode = _inferred(past, node_id, at, tasks, restarts) if is_same_spec else None
+            if episode is None:
+                continue
+            episodes.append(episode)
+        if episode.down is not None and at < episode.start:
+            episode.start, episode.down = at, (at, episode.down[1])
+        episode.moved += tasks
+        for task in tasks:
+            new = past.successors[task.id]
+            where = f"by a task on {past.node_name(new.node_id)}" if new.node_id else "by a task that found no node"
+            episode.evidence.append(past.task_observation(task, f"was replaced {where}", new.created))
+
+
+def _inferred(
+    past: Past, node_id: str, at: float, tasks: Sequence[Task], restarts: Sequence[Episode]
+) -> Episode | None:
+    """Decides why Swarm moved tasks whose spec did not change, when no event says so."""
+    episode = Episode(kind=IncidentKind.TASKS_MOVED, node_id=node_id, start=at, end=at)
+    node = past.snapshot.nodes.get(node_id)
+    reported = min(
+        (task.since or math.inf for task in tasks if task.is_over and task.state != "orphaned"), default=math.inf
+    )
+    is_silent = node is not None and node.state == "down" and reported == math.inf
+    returns = [line for line in past.logged_on(Topic.REGISTERED, node_id) if at < line.at < reported + TOLERANCE]
+    was_dead = any(task.exit_code == _FOUND_DEAD and task.state == "failed" for task in tasks)
+    was_restarted = any(at < (restart.end or 0.0) < reported + TOLERANCE for restart in restarts)
+    is_updated_then = node is not None and abs((past.swarm_time(node.updated) or 0.0) - at) <= TOLERANCE
+    if node is not None and node.availability == "drain" and is_updated_then and node.state == "ready":
+        episode.kind, episode.end = IncidentKind.NODE_DRAINED, None
+        episode.evidence.append(_state_observation(past, node))
+    elif is_silent or (reported < math.inf and (returns or was_dead or was_restarted)):
+        episode.kind, episode.end = (
+            IncidentKind.NODE_LOST,
+            None if is_silent else returns[0].at if returns else reported,
+        )
+        episode.down = at, episode.end or past.now
+        episode.evidence += [line.observation for line in returns[:1]]
+        episode.evidence += [past.task_observation(task) for task in tasks if task.state == "shutdown"]
+    elif not _is_whole_node(past, node_id, at, tasks):
+        return None
+    return episode
+
+
+def _is_whole_node(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> bool:
+    """Returns whether all tasks left a node. A change of a service's ports also replaces tasks with like ones."""
+    moved = {task.id for task in tasks}
+    if any(past.successors[id].node_id == node_id for id in moved):
+        return False
+    for task in past.tasks_on[node_id]:
+        service = past.services.get(task.service_id)
+        started = past.swarm_time(service.update.started) if service and service.update else None
+        if task.id in moved and started is not None and abs(started - at) <= TOLERANCE:
+            return False
+        is_stopped = task.is_over and (task.since or 0.0) < at + 10 * _NOTICE
+        if task.id not in moved and (task.created or 0.0) < at - TOLERANCE and not is_stopped:
+            return False
+    return True
+
+
+def _state_observation(past: Past, node: Node) -> Observation:
+    state = ", ".join(filter(None, (node.state, node.message, f"availability {node.availability}")))
+    at = past.swarm_time(node.updated) or past.now
+    return Observation(at=at, source="node state", node=node.name, text=f"{node.name} was last updated; it is {state}")
+
+
+def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> None:
+    """Any change sets a node's ``UpdatedAt``, so that is only the latest time at which its state can have begun."""
+    node = past.snapshot.nodes.get(node_id)
+    updated = past.swarm_time(node.updated) if node is not None else None
+    if node is None or updated is None:
+        return
+    ongoing = {episode.kind: episode for episode in episodes if episode.end is None}
+    if node.state == "down":
+        episode = ongoing.get(IncidentKind.NODE_LOST)
+        if episode is None:
+            episode = Episode(
+                kind=IncidentKind.NODE_LOST, node_id=node_id, start=updated, end=None, started_earlier=True
+            )
+            episode.down = updated, past.now
+            episodes.append(episode)
+        episode.cause = "missed heartbeats" if "heartbeat" in node.message else ""
+        episode.evidence.append(_state_observation(past, node))
+    if node.availability == "drain" and IncidentKind.NODE_DRAINED not in ongoing and node.state == "ready":
+        stopped = [task for task in past.tasks_on.get(node_id, ()) if task.state == "shutdown" and not task.slot]
+        stopped = [task for task in stopped if -TOLERANCE <= (task.since or 0.0) - updated <= _NOTICE]
+        if stopped:
+            evidence = [_state_observation(past, node), *map(past.task_observation, stopped)]
+            episodes.append(
+                Episode(kind=IncidentKind.NODE_DRAINED, node_id=node_id, start=updated, end=None, evidence=evidence)
+            )
+
+
+def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
+    """Yields the reboots and engine restarts of a node since it joined the swarm."""
+    sources, node, name = past.read.get(node_id), past.nodes.get(node_id), past.node_name(node_id)
+    if sources is None:
+        return
+    joined = (past.swarm_time(node.created) if node is not None else None) or -math.inf
+    if sources.first_start is not None:
+        joined = max(joined, past.local_time(sources.first_start, node_id) + TOLERANCE)
+    boots = [line.observation for line in past.logged_on(Topic.BOOT, node_id)]
+    if (host := past.host(node_id)) is not None and host.boot is not None:
+        at = past.local_time(host.boot, node_id)
+        boots.append(Observation(at=at, source="boot time", node=name, text=f"{name} booted"))
+    starts = [line.observation for line in past.logged_on(Topic.ENGINE_STARTED, node_id)]
+    if sources.engine_start is not None:
+        at = past.local_time(sources.engine_start, node_id)
+        if not any(-TOLERANCE <= at - start.at <= _SAME_START for start in starts):
+            text = "the engine created its bridge network, as it does at each start"
+            starts.append(Observation(at=at, source="networks", node=name, text=text))
+    stops = [line.observation for line in past.logged_on(Topic.ENGINE_STOPPING, node_id)]
+    steps = [(run[0].at, "boot", run) for run in runs(boots, lambda boot: boot.at, _SAME_BOOT)]
+    steps += [(seen.at, step, [seen]) for step, group in (("start", starts), ("stop", stops)) for seen in group]
+    current: Episode | None = None
+    for at, step, evidence in sorted((step for step in steps if step[0] > joined), key=lambda step: step[0]):
+        is_booting = current is not None and current.kind is IncidentKind.NODE_REBOOTED
+        if current is not None and is_booting and (step != "start" or at - (current.end or 0.0) > _BOOT):
+            yield current
+            current = None
+        if current is None:
+            current = Episode(kind=IncidentKind.ENGINE_RESTARTED, node_id=node_id, start=at, end=at)
+            if step == "stop":
+                current.cause = "it was told to shut down"
+            elif past.log_start(node_id) < at - _BOOT or _log_has_start(past, node_id, at):
+                current.notes.append("its engine had not shut down cleanly")
+        current.extend(at, at)
+        current.evidence += evidence
+        if step == "boot":
+            current.kind, current.cause = IncidentKind.NODE_REBOOTED, ""
+        elif step == "start":
+            yield current
+            current = None
+    if current is not None and current.kind is IncidentKind.NODE_REBOOTED:
+        yield current
+
+
+def _log_has_start(past: Past, node_id: str, before: float) -> bool:
+    return any(line.at < before - TOLERANCE for line in past.logged_on(Topic.ENGINE_STARTED, node_id))
+
+
+def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
+    """Merges a restart into the outage that it belongs to, or into the restart just before it."""
+    end = restart.end or restart.start
+    for episode in episodes:
+        is_outage = episode.down is not None and (episode.includes(end, _NOTICE) or restart.includes(episode.start))
+        is_repeated = episode.kind is restart.kind is IncidentKind.ENGINE_RESTARTED and episode.includes(
+            restart.start, 0, _RETURN
+        )
+        if not (is_outage or is_repeated):
+            continue
+        was_stopped = bool(restart.cause) and restart.start < episode.start
+        if restart.kind is IncidentKind.NODE_REBOOTED or (was_stopped and episode.kind is IncidentKind.NODE_LOST):
+            episode.kind, episode.cause = restart.kind, restart.cause
+            episode.notes += restart.notes
+        elif episode.kind is IncidentKind.NODE_LOST:
+            episode.notes.append("its engine started again" + " without having shut down" * bool(restart.notes))
+        elif is_repeated:
+            episode.notes = ["it started several times"]
+        episode.extend(restart.start, end)
+        episode.evidence += restart.evidence
+        return
+    episodes.append(restart)
+
+
+def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: Sequence[tuple[float, float]]) -> None:
+    for run in runs(past.logged_on(Topic.HEARTBEAT_FAILED, node_id), lambda line: line.at, _BOOT):
+        first = run[0].at
+        episode = next(
+            (each for each in episodes if each.kind is not IncidentKind.NODE_DRAINED and each.includes(first, _NOTICE)),
+            None,
+        )
+        if episode is not None and episode.kind is IncidentKind.TASKS_MOVED:
+            episode.kind = IncidentKind.NODE_LOST
+        if episode is None:
+            if any(start - _NOTICE <= first <= end + _NOTICE for start, end in excused):
+                continue
+            title = f"{past.node_name(node_id)} missed {plural(sum(line.similar for line in run), 'heartbeat')}"
+            episode = Episode(kind=IncidentKind.NODE_LOST, node_id=node_id, start=first, end=run[-1].at, title=title)
+            episodes.append(episode)
+        elif episode.kind is IncidentKind.NODE_LOST:
+            episode.cause = "its heartbeats did not reach a manager"
+        episode.evidence += [line.observation for line in run]
+
+
+def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> list[Failure]:
+    """Gives each outage the containers that ended with it. Returns the other failures."""
+    outages: dict[str, list[Episode]] = defaultdict(list)
+    for episode in episodes:
+        if episode.down is not None or episode.kind in (IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED):
+            outages[episode.node_id].append(episode)
+    others: list[Failure] = []
+    for failure in failures:
+        outage = next((each for each in outages.get(failure.node_id, ()) if _ended_with(each, failure)), None)
+        (others if outage is None else outage.failures).append(failure)
+    return others
+
+
+def _ended_with(outage: Episode, failure: Failure) -> bool:
+    if failure.oom or failure.unhealthy or not outage.includes(failure.at, after=_RETURN):
+        return False
+    if failure.task is not None and outage.end is not None and (failure.task.created or 0.0) > outage.end:
+        return False
+    return failure.exit_code in (None, 0, 137, 143, _FOUND_DEAD) or outage.includes(failure.at)
+
+
+def episode_incident(past: Past, episode: Episode) -> Incident:
+    name, kind = past.node_name(episode.node_id), episode.kind
+    length = seconds_text(episode.down[1] - episode.down[0]) if episode.down and episode.end is not None else ""
+    title = {
+        IncidentKind.NODE_LOST: f"{name} is down"
+        if episode.end is None
+        else f"{name} was down{length and f' for {length}'}",
+        IncidentKind.NODE_REBOOTED: f"{name} rebooted",
+        IncidentKind.ENGINE_RESTARTED: f"the engine of {name} restarted",
+        IncidentKind.NODE_DRAINED: f"{name} was drained",
+        IncidentKind.TASKS_MOVED: f"Swarm took all tasks off {name}, for an unknown reason",
+    }[kind]
+    effects = [f"it was down for {length}"] if length and kind is not IncidentKind.NODE_LOST else []
+    moved = [task for task in episode.moved if past.successors[task.id].node_id not in ("", episode.node_id)]
+    waiting = len(episode.moved) - len(moved)
+    is_recorded = any(start <= episode.start <= end for start, end in past.sources.recorded.spans)
+    is_complete = is_recorded or max(past.pruned.values(), default=0.0) <= episode.start
+    effects += [f"{'' if is_complete else 'at least '}{plural(len(moved), 'task')} moved"] if moved else []
+    effects += [f"{plural(waiting, 'task')} found no other node"] if waiting else []
+    moved_ids = {task.id for task in episode.moved}
+    ended = sorted({each.name for each in episode.failures if each.task is None or each.task.id not in moved_ids})
+    effects += [f"{listing(ended)} stopped with it"] if ended else []
+    services = [Key(Kind.SERVICE, task.service_id) for task in episode.moved]
+    is_planned = kind is IncidentKind.NODE_DRAINED
+    severity: Severity = (
+        "chg" if is_planned else "err" if episode.down or kind is IncidentKind.NODE_REBOOTED else "warn"
+    )
+    return Incident(
+        id=f"node/{episode.node_id}/{'drain/' * is_planned}{int(episode.down[0] if episode.down else episode.start)}",
+        kind=kind,
+        severity=severity,
+        start=episode.start,
+        end=episode.end,
+        started_earlier=episode.started_earlier,
+        title=episode.title or title,
+        cause=episode.cause,
+        effects=(*effects, *dict.fromkeys(episode.notes)),
+        lanes=tuple(
+            dict.fromkeys((Key(Kind.NODE, episode.node_id), *services, *(each.subject for each in episode.failures)))
+        ),
+        evidence=(*episode.evidence, *evidence_of(episode.failures)),
+    )

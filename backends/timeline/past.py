@@ -1,0 +1,261 @@
+"""Merges and indexes the sources, with all times corrected to this machine's clock."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import pairwise
+from typing import NamedTuple, TypeVar
+
+from msgspec.structs import replace
+
+from backends.model import Event, EventSource, Key, Kind, Node, Service, Task
+from backends.model.relay import HELPER, NAME_PREFIX
+from backends.model.service import ONE_OFF_LABEL
+from backends.state.describe import describe
+from backends.state.event_times import fix_removal_times, leader_of, stamped_by
+from backends.state.wording import duration
+from backends.timeline.host_logs import HostReport
+from backends.timeline.incident import Observation
+from backends.timeline.log_messages import Topic, engine_message, kernel_message
+from backends.timeline.sources import NodeSources, Sources
+
+_T = TypeVar("_T")
+ENGINE_LOG, KERNEL_LOG, EVENTS, TASK_HISTORY, RECORDING = (
+    "engine log",
+    "kernel log",
+    "events",
+    "task history",
+    "recording",
+)
+#: Seconds by which the times of one step may differ between two sources.
+TOLERANCE = 2.0
+#: Task states that a manager sets. All others carry the time of the task's node.
+_SET_BY_MANAGER = frozenset({"new", "pending", "assigned", "orphaned"})
+
+
+class Logged(NamedTuple):
+    """A recognized line of a node's log."""
+
+    at: float
+    node_id: str
+    fields: dict[str, str]
+    similar: int
+    """The number of similar lines that it stands for."""
+    observation: Observation
+
+
+def seconds_text(seconds: float) -> str:
+    return (
+        f"{round(seconds)} s"
+        if seconds < 119.5
+        else f"{int(seconds // 60)} min"
+        if seconds < 7200
+        else duration(seconds)
+    )
+
+
+def runs(items: Iterable[_T], at: Callable[[_T], float], pause: float) -> Iterator[list[_T]]:
+    """Sorts items by time, and splits them wherever more than ``pause`` seconds pass."""
+    run: list[_T] = []
+    for item in sorted(items, key=at):
+        if run and at(item) - at(run[-1]) > pause:
+            yield run
+            run = []
+        run.append(item)
+    if run:
+        yield run
+
+
+def slots_of(tasks: Iterable[Task]) -> dict[tuple[str, int | str], list[Task]]:
+    """Groups tasks by service and slot, or node for a global service. Each group is oldest first."""
+    slots: dict[tuple[str, int | str], list[Task]] = defaultdict(list)
+    for task in sorted(tasks, key=lambda task: task.created or 0.0):
+        if task.service_id and task.created is not None:
+            slots[task.service_id, task.slot or task.node_id].append(task)
+    return slots
+
+
+class Past:
+    """The sources of one timeline, ready for the rules that find incidents."""
+
+    def __init__(self, sources: Sources) -> None:
+        self.sources, self.snapshot = sources, sources.snapshot
+        self.since, self.until, self.now = sources.since, sources.until, sources.now
+        self.read = {id: node for id, node in sources.nodes.items() if isinstance(node, NodeSources)}
+        self.nodes: dict[str, Node] = {node.id: node for _, node in sources.recorded.nodes} | {**self.snapshot.nodes}
+        self.services: dict[str, Service] = {service.id: service for _, service in sources.recorded.services}
+        self.services.update(self.snapshot.services)
+        self._leader = leader_of(self.snapshot.nodes)
+        self._ahead = {id: clock.significant for id, clock in self.snapshot.clocks.items()}
+        self._ahead.setdefault(self._leader, self._ahead.get(self.snapshot.node_id, 0.0))
+        self._estimate_clocks()
+
+        self.names = {Key(Kind.NODE, id): self.snapshot.node_name(id) for id in sources.nodes}
+        self.names |= {item.key: item.name for items in (self.nodes, self.services) for item in items.values()}
+        self.own = {*self.snapshot.relays_seen, *(id for id, service in self.services.items() if service.is_one_off)}
+        """The IDs of dnet-tui's temporary services."""
+        self.events = self._merged_events()
+        """By type, oldest first."""
+        self.starts = {
+            task_id: event.at
+            for event in self.events["container"]
+            if event.action == "start" and (task_id := event.attributes.get("com.docker.swarm.task.id"))
+        }
+        """When tasks started to run, as far as that is known."""
+        self.tasks: dict[str, Task] = {}
+        for task in (*sources.recorded.tasks, *sources.tasks):
+            if task.service_id not in self.own:
+                task = self.tasks[task.id] = self._corrected(task)
+                if task.state == "running" and task.since is not None:
+                    self.starts[task.id] = task.since
+        self.slots = slots_of(self.tasks.values())
+        self.pruned = self._pruned_until()
+        self.successors = {old.id: new for slot in self.slots.values() for old, new in pairwise(slot)}
+        self.tasks_on: dict[str, list[Task]] = defaultdict(list)
+        for slot in self.slots.values():
+            for task in slot:
+                self.tasks_on[task.node_id].append(task)
+        self.logged: dict[Topic, list[Logged]] = defaultdict(list)
+        """Oldest first."""
+        self._logged_on: dict[tuple[Topic, str], list[Logged]] = defaultdict(list)
+        self._read_logs()
+
+    def local_time(self, at: float, node_id: str) -> float:
+        return at - self._ahead.get(node_id, 0.0)
+
+    def swarm_time(self, at: float | None) -> float | None:
+        """Corrects the time of a swarm object, which the leader has set."""
+        return None if at is None else self.local_time(at, self._leader)
+
+    def node_name(self, node_id: str) -> str:
+        return self.names.get(Key(Kind.NODE, node_id)) or node_id[:12]
+
+    def service_name(self, service_id: str) -> str:
+        return self.names.get(Key(Kind.SERVICE, service_id)) or f"removed service {service_id[:12]}"
+
+    def host(self, node_id: str) -> HostReport | None:
+        node = self.read.get(node_id)
+        return node.host if node is not None and isinstance(node.host, HostReport) else None
+
+    def log_start(self, node_id: str) -> float:
+        """Returns the time from which a node's engine log was read; infinity if it was not."""
+        host = self.host(node_id)
+        return math.inf if host is None or host.engine.start is None else self.local_time(host.engine.start, node_id)
+
+    def logged_on(self, topic: Topic, node_id: str) -> Sequence[Logged]:
+        """Returns the lines about a node: its own, or for the dispatcher's messages those that name it."""
+        return self._logged_on.get((topic, node_id), ())
+
+    def is_current(self, at: float) -> bool:
+        """Returns whether a time is in the period."""
+        return self.since <= at <= self.until
+
+    def event_observation(self, event: Event) -> Observation:
+        detail = event.text or describe(event, self.snapshot).text
+        text = f"{event.type} {event.name or event.id[:12]} {event.action}{f': {detail}' if detail else ''}"
+        node_id = event.id if event.type == "node" else event.node_id if event.scope != "swarm" else None
+        return Observation(
+            at=event.at, source=EVENTS, node="" if node_id is None else self.node_name(node_id), text=text
+        )
+
+    def task_name(self, task: Task) -> str:
+        return f"{self.service_name(task.service_id)}.{task.slot or self.node_name(task.node_id)}"
+
+    def task_observation(self, task: Task, text: str = "", at: float | None = None) -> Observation:
+        """Describes a task's last state, or else what ``text`` says about it."""
+        text = text or f"{task.state}{f': {task.error}' if task.error else ''}"
+        return Observation(
+            at=at or task.since or task.created or 0.0,
+            source=TASK_HISTORY,
+            node=self.node_name(task.node_id),
+            text=f"{self.task_name(task)} ({task.id[:12]}) {text}",
+        )
+
+    def _estimate_clocks(self) -> None:
+        """Estimates the offsets of unreachable nodes. A task's status cannot precede it, nor follow its last update."""
+        lead: dict[str, float] = {}
+        is_behind = set()
+        for task in self.sources.tasks:
+            if task.node_id in self._ahead or task.state in _SET_BY_MANAGER:
+                continue
+            if task.since is not None and task.created is not None and task.updated is not None:
+                lead[task.node_id] = max(lead.get(task.node_id, -math.inf), task.since - task.updated)
+                if task.since < task.created - TOLERANCE:
+                    is_behind.add(task.node_id)
+        for node_id, seconds in lead.items():
+            is_off = seconds > TOLERANCE or node_id in is_behind
+            self._ahead[node_id] = self._ahead[self._leader] + (seconds if is_off else 0.0)
+
+    def _pruned_until(self) -> dict[str, float]:
+        """Returns the time before which Swarm may have removed tasks from the history, by service ID."""
+        default = self.snapshot.swarm.task_history if self.snapshot.swarm is not None else 5
+        kept = Counter((task.service_id, task.slot or task.node_id) for task in self.sources.tasks)
+        oldest: dict[tuple[str, int | str], float] = {}
+        for task in self.sources.tasks:
+            slot = task.service_id, task.slot or task.node_id
+            oldest[slot] = min(oldest.get(slot, math.inf), self.swarm_time(task.created) or math.inf)
+        pruned: dict[str, float] = {}
+        for slot, count in kept.items():
+            service = self.services.get(slot[0])
+            if service is None or oldest[slot] == math.inf:
+                continue
+            limit = service.restart.max_attempts + 1 if service.restart.max_attempts else default
+            if 0 <= limit <= count and oldest[slot] > (self.swarm_time(service.created) or 0.0) + 0.5:
+                pruned[service.id] = max(pruned.get(service.id, 0.0), oldest[slot])
+        return pruned
+
+    def _corrected(self, task: Task) -> Task:
+        clock = self._leader if task.state in _SET_BY_MANAGER else task.node_id
+        if not (self._ahead.get(clock) or self._ahead[self._leader]):
+            return task
+        since = None if task.since is None else self.local_time(task.since, clock)
+        return replace(task, created=self.swarm_time(task.created), updated=self.swarm_time(task.updated), since=since)
+
+    def _merged_events(self) -> dict[str, list[Event]]:
+        events = [event for event in self.sources.recorded.events if event.source is EventSource.ENGINE]
+        for node_id, node in self.read.items():
+            for event in fix_removal_times(node.events):
+                # A manager that starts replays its Raft log, and gives old removals the current time.
+                is_replayed = node.engine_start is not None and event.time < node.engine_start + 30
+                if not (is_replayed and event.scope == "swarm" and event.action == "remove"):
+                    ahead = self._ahead.get(stamped_by(event, self._leader), 0.0)
+                    events.append(replace(event, node_id=node_id, ahead=ahead))
+        unique: dict[object, Event] = {}
+        for event in events:
+            attributes = event.attributes
+            service_id = event.id if event.type == "service" else attributes.get("com.docker.swarm.service.id", "")
+            name = event.name if event.type == "service" else attributes.get("com.docker.swarm.service.name", "")
+            if HELPER in attributes or ONE_OFF_LABEL in attributes or name.startswith(NAME_PREFIX):
+                self.own.update(filter(None, [service_id]))
+                continue
+            if service_id and name:
+                self.names.setdefault(Key(Kind.SERVICE, service_id), name)
+            elif event.type == "node" and event.name:
+                self.names.setdefault(Key(Kind.NODE, event.id), event.name)
+            # Each manager stamps a removal with its own time.
+            is_removal = event.scope == "swarm" and event.action == "remove"
+            unique.setdefault((event.id, event.action, 0 if is_removal else event.time_nano), event)
+        by_type: dict[str, list[Event]] = defaultdict(list)
+        for event in sorted(unique.values(), key=lambda event: event.order):
+            if event.id not in self.own:
+                by_type[event.type].append(event)
+        return by_type
+
+    def _read_logs(self) -> None:
+        lines: list[tuple[Topic, Logged]] = []
+        for node_id in self.read:
+            if (host := self.host(node_id)) is None:
+                continue
+            logs = (ENGINE_LOG, host.engine, engine_message), (KERNEL_LOG, host.kernel, kernel_message)
+            for source, log, recognize in logs:
+                for line in log.lines:
+                    if (message := recognize(line.text)) is not None:
+                        at = self.local_time(line.at, node_id)
+                        text = line.text.partition(" ")[2] if line.text.startswith("time=") else line.text
+                        seen = Observation(at=at, source=source, node=self.node_name(node_id), text=text)
+                        lines.append((message.topic, Logged(at, node_id, message.fields, line.count, seen)))
+        for topic, logged in sorted(lines, key=lambda pair: pair[1].at):
+            self.logged[topic].append(logged)
+            self._logged_on[topic, logged.fields.get("subject", logged.node_id)].append(logged)

@@ -1,0 +1,302 @@
+"""Reads the sources of a timeline from a cluster, its nodes, the journal and the recording."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import AsyncGenerator, Awaitable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+
+import msgspec
+
+from backends.api import Capability, Engine
+from backends.change.run.journal import Journal
+from backends.errors import BackendError, NotFound, TimedOut
+from backends.model import Container, ContainerDetail, Event, Kind, LinkState, Network, Node, Service, Snapshot, Task
+from backends.timeline.folding import fold_timeline
+from backends.timeline.host_logs import HostReport, log_command, parse_report
+from backends.timeline.incident import Timeline
+from backends.timeline.sources import NodeSources, Recorded, Sources, Unread
+from backends.timeline.spec_changes import read_spec_changes, read_stack_revisions, read_task_changes
+from backends.wire import decode
+
+if TYPE_CHECKING:
+    from backends.cluster_api import Cluster
+    from backends.recording.api import RecordedHistory
+
+_T = TypeVar("_T")
+#: Seconds that are read before and after the period, for the incidents at its edges.
+_MARGIN = 900.0
+_PARALLEL_NODES, _PARALLEL_INSPECTIONS = 32, 4
+#: Limits: containers inspected on one node, entries of the journal, recorded events, and recorded logs.
+_MAX_INSPECTED, _MAX_JOURNAL, _MAX_EVENTS, _MAX_LOGS = 100, 5000, 50_000, 200
+_LOG_LINES = 5
+#: Seconds for which a listing of the tasks is reused, and over which the responses of nodes are gathered.
+_FRESH, _GATHER = 3.0, 0.15
+
+
+async def read_timeline(
+    cluster: Cluster,
+    since: float,
+    until: float,
+    *,
+    journal: Path | None,
+    recording: RecordedHistory | None = None,
+    node_logs: bool = True,
+    timeout: float = 20.0,
+) -> AsyncGenerator[Timeline, None]:
+    """Yields what the primary engine knows, and then more as nodes respond. The last timeline has no ``pending``.
+
+    It opens no connection, so it never prompts or starts the Swarm link: it reads the nodes that the cluster has
+    contacted. Without ``node_logs``, it waits for none of them and runs no command. A source that cannot be read within
+    ``timeout`` seconds is a gap. Without a live engine, as in a replay, only ``recording`` is read.
+    """
+    sources = Sources(
+        since=since, until=until, now=time.time(), snapshot=cluster.snapshot, live=bool(cluster.engine.api_version)
+    )
+    if recording is not None:
+        sources = await asyncio.to_thread(_with_recording, sources, recording)
+    if not sources.live:
+        yield await asyncio.to_thread(fold_timeline, sources)
+        return
+    reader = _NodeReader(cluster, sources, node_logs, timeout)
+    snapshot = sources.snapshot
+    jobs = {asyncio.create_task(reader.read(id)): id for id in dict.fromkeys((snapshot.node_id, *snapshot.nodes))}
+    try:
+        sources = await _with_swarm(sources, cluster.engine, journal, timeout)
+        await reader.primary_responded.wait()
+        while True:
+            waiting = [job for job in jobs if not job.done()]
+            if waiting:
+                _, waiting[:] = await asyncio.wait(waiting, timeout=_GATHER)
+            for job in jobs.keys() - waiting:
+                job.result()
+            pending = tuple(sorted(snapshot.node_name(jobs[job]) for job in waiting))
+            current = replace(sources.snapshot, clocks=cluster.snapshot.clocks)
+            sources = replace(sources, snapshot=current, nodes=dict(reader.results), pending=pending)
+            yield await asyncio.to_thread(fold_timeline, sources)
+            if not waiting:
+                return
+            await asyncio.wait(waiting, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for job in jobs:
+            job.cancel()
+        await asyncio.gather(*jobs, return_exceptions=True)
+
+
+def _unread(error: BaseException, timeout: float) -> Unread:
+    if isinstance(error, BackendError) and not isinstance(error, TimedOut):
+        return Unread(str(error).rstrip("."), error.hint)
+    return Unread(f"no response within {timeout:g} s")
+
+
+def _with_recording(sources: Sources, recording: RecordedHistory) -> Sources:
+    since, until = sources.since - _MARGIN, sources.until + _MARGIN
+    try:
+        spans = recording.spans()
+        if not sources.live and spans:
+            end = min(until, spans[-1][1])
+            sources = replace(sources, snapshot=recording.state_at(end), now=end)
+        versions: dict[Kind, Any] = {
+            kind: [(at, item) for at, _, item in recording.versions(kind, since, until) if item is not None]
+            for kind in (Kind.NODE, Kind.SERVICE, Kind.TASK)
+        }
+        events = recording.events(since, until, _MAX_EVENTS)
+        tasks: list[Task] = [task for _, task in versions[Kind.TASK]]
+        failed = [*{task.id: None for task in tasks if task.state == "failed"}][-_MAX_LOGS:]
+        recorded = Recorded(
+            spans=spans,
+            events=events,
+            events_from=events[0].at if len(events) >= _MAX_EVENTS else 0.0,
+            nodes=cast("list[tuple[float, Node]]", versions[Kind.NODE]),
+            services=cast("list[tuple[float, Service]]", versions[Kind.SERVICE]),
+            tasks=tasks,
+            last_lines={id: (recording.last_lines(id) or ())[-_LOG_LINES:] for id in failed},
+        )
+    except BackendError as error:
+        return replace(sources, unread={"recording file": _unread(error, 0.0)})
+    return replace(sources, recorded=recorded)
+
+
+async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, timeout: float) -> Sources:
+    """Adds the journal, and what a manager knows."""
+    snapshot, since = sources.snapshot, sources.since - _MARGIN
+    unread = dict(sources.unread)
+
+    async def attempt(source: str, reading: Awaitable[_T], default: _T) -> _T:
+        try:
+            async with asyncio.timeout(timeout):
+                return await reading
+        except (BackendError, TimeoutError) as error:
+            unread[source] = _unread(error, timeout)
+            return default
+
+    async def read_tasks() -> tuple[Sequence[Task], dict[str, tuple[str, ...]]]:
+        tasks: Sequence[Task] = tuple(snapshot.tasks.values())
+        if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > _FRESH:
+            tasks = await attempt("task history", cast("Awaitable[Sequence[Task]]", engine.list(Kind.TASK)), tasks)
+        return tasks, await attempt("task specs", read_task_changes(engine, snapshot, tasks, since), {})
+
+    if journal is not None:
+        sources = replace(sources, journal=await asyncio.to_thread(Journal(journal).tail, _MAX_JOURNAL))
+    if snapshot.in_swarm and snapshot.manager_problem:
+        unread["swarm"] = Unread(snapshot.manager_problem.rstrip("."))
+        return replace(sources, tasks=tuple(snapshot.tasks.values()), unread=unread)
+    if not snapshot.is_manager:
+        return sources
+    (tasks, task_changes), spec_changes, revisions, swarm = await asyncio.gather(
+        read_tasks(),
+        attempt("previous specs", read_spec_changes(engine, snapshot, since), {}),
+        attempt("stack revisions", read_stack_revisions(engine, since), []),
+        attempt("swarm", engine.swarm(), snapshot.swarm),
+    )
+    return replace(
+        sources,
+        snapshot=replace(snapshot, swarm=swarm),
+        tasks=tasks,
+        task_changes=task_changes,
+        spec_changes=spec_changes,
+        revisions=revisions,
+        unread=unread,
+    )
+
+
+class _NodeReader:
+    def __init__(self, cluster: Cluster, sources: Sources, logs: bool, timeout: float) -> None:
+        self._cluster, self._sources, self._logs, self._timeout = cluster, sources, logs, timeout
+        self._slots = asyncio.Semaphore(_PARALLEL_NODES)
+        self.results: dict[str, NodeSources | Unread] = {}
+        self.primary_responded = asyncio.Event()
+
+    async def read(self, node_id: str) -> None:
+        self.results[node_id] = Unread("still being read")
+        try:
+            async with asyncio.timeout(self._timeout):
+                problem = await self._wait_for_link(node_id)
+            if problem is not None:
+                self.results[node_id] = problem
+                return
+            async with self._slots, asyncio.timeout(self._timeout):
+                engine = await self._cluster.engine_at(node_id)
+                node = self.results[node_id] = await self._read_engine(node_id, engine)
+        except (BackendError, TimeoutError) as error:
+            self.results[node_id] = _unread(error, self._timeout)
+            return
+        finally:
+            if node_id == self._sources.snapshot.node_id:
+                self.primary_responded.set()
+        if self._logs:
+            async with self._slots:
+                self.results[node_id] = replace(node, host=await self._read_host(node_id, engine))
+
+    async def _wait_for_link(self, node_id: str) -> Unread | None:
+        """Returns why a node's engine cannot be read, once its connection has succeeded, failed or needs the user."""
+        changed = asyncio.Event()
+        unsubscribe: Any = None
+        try:
+            while node_id != (snapshot := self._cluster.snapshot).node_id:
+                link, nodes = snapshot.links.get(node_id), self._cluster.nodes
+                if link is not None and link.state is LinkState.LIVE:
+                    break
+                status = nodes.access_status(node_id) if nodes is not None else None
+                relay = status.relay if status is not None else None
+                if status is not None and status.obstacle is not None and relay is None:
+                    return Unread(f"not reached: {status.obstacle.reason}", status.obstacle.fix)
+                if status is not None and status.link is not None and status.link.phase == "asking":
+                    return Unread("not reached: the login is waiting for your answer")
+                if link is None:
+                    return Unread("not reached: SSH is off" if nodes is None else "not connected")
+                is_starting = link.state is LinkState.CONNECTING or (relay is not None and relay.phase == "starting")
+                if not is_starting or not self._logs or _is_down(snapshot, node_id):
+                    problem = link.problem.rstrip(".") or (
+                        "it is down" if _is_down(snapshot, node_id) else "still connecting"
+                    )
+                    return Unread(f"not reached: {problem}", link.hint)
+                unsubscribe = unsubscribe or self._cluster.subscribe(lambda _: changed.set())
+                changed.clear()
+                await changed.wait()
+        finally:
+            if unsubscribe is not None:
+                unsubscribe()
+        return None
+
+    def _ahead(self, node_id: str) -> float:
+        clock = self._cluster.snapshot.clocks.get(node_id)
+        return clock.significant if clock is not None else 0.0
+
+    async def _read_engine(self, node_id: str, engine: Engine) -> NodeSources:
+        snapshot = self._cluster.snapshot
+        events = await _buffered_events(engine, node_id, time.time() + self._ahead(node_id))
+        networks = cast("Sequence[Network]", await engine.list(Kind.NETWORK))
+        created = {network.name: network.created for network in networks if network.scope == "local"}
+        info = snapshot.engines.get(node_id, snapshot.engine)
+        if (Kind.CONTAINER, node_id) in snapshot.listed_on:
+            containers = [container for container in snapshot.containers.values() if container.node_id == node_id]
+        else:
+            containers = [*cast("Sequence[Container]", await engine.list(Kind.CONTAINER))]
+        suspects = sorted(filter(self._may_have_failed, containers), key=lambda container: -(container.since or 0.0))
+        return NodeSources(
+            events=events,
+            containers=await _inspect(engine, suspects[:_MAX_INSPECTED]),
+            uninspected=len(suspects[_MAX_INSPECTED:]),
+            # With live restore, the network outlives the engine.
+            engine_start=None if info is not None and info.live_restore else created.get("bridge"),
+            first_start=created.get("host"),
+        )
+
+    def _may_have_failed(self, container: Container) -> bool:
+        if container.state == "restarting" or (container.health == "unhealthy" and container.state == "running"):
+            return True
+        # A listing rounds ages, and "About an hour" can be 90 minutes.
+        age = (self._sources.now - (container.since or self._sources.now)) / 1.5
+        is_recent = age <= self._sources.now - self._sources.since + _MARGIN
+        return container.state in ("exited", "dead") and is_recent and container.exit_code != 0
+
+    async def _read_host(self, node_id: str, engine: Engine) -> HostReport | Unread:
+        nodes, snapshot, ahead = self._cluster.nodes, self._cluster.snapshot, self._ahead(node_id)
+        if nodes is None and (
+            error := engine.link.lacks(Capability.COMMANDS, snapshot.engines.get(node_id, snapshot.engine))
+        ):
+            return _unread(error, self._timeout)
+        now = time.time() + ahead
+        since, until = self._sources.since + ahead - _MARGIN, self._sources.until + ahead + _MARGIN
+        command = log_command(since, until, now, sudo=self._cluster.inside.may_use_sudo(node_id))
+        try:
+            run = (
+                engine.link.run(command, limit=self._timeout)
+                if nodes is None
+                else nodes.run(node_id, command, limit=self._timeout)
+            )
+            return await asyncio.to_thread(parse_report, (await run).stdout, now)
+        except BackendError as failure:
+            return _unread(failure, self._timeout)
+
+
+def _is_down(snapshot: Snapshot, node_id: str) -> bool:
+    return node_id in snapshot.nodes and snapshot.nodes[node_id].state == "down"
+
+
+async def _buffered_events(engine: Engine, node_id: str, now: float) -> list[Event]:
+    """Returns all events that an engine still has. Unlike a stream, a request with ``until`` has an end."""
+    body = await engine.call("GET", "/events", params={"since": "1", "until": f"{now:.6f}"})
+    if isinstance(body, str):  # API 1.52 has another content type
+        return decode.events(body.encode(), node_id)
+    documents = body if isinstance(body, list) else [] if body is None else [body]
+    return decode.events(b"\n".join(map(msgspec.json.encode, documents)), node_id)
+
+
+async def _inspect(engine: Engine, containers: Sequence[Container]) -> list[tuple[Container, ContainerDetail]]:
+    remaining, inspected = iter(containers), []
+
+    async def work() -> None:
+        for container in remaining:
+            with contextlib.suppress(NotFound):
+                inspected.append((container, decode.container_detail(await engine.inspect(container.key))))
+
+    for result in await asyncio.gather(*(work() for _ in range(_PARALLEL_INSPECTIONS)), return_exceptions=True):
+        if result is not None:
+            raise result
+    return inspected

@@ -1,0 +1,1 @@
+"""``dnet-tui timeline``."""

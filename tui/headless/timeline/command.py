@@ -1,0 +1,110 @@
+"""``dnet-tui timeline``: prints what happened in a period, and what is not known about it."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Mapping
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from backends import folders
+from backends.errors import BackendError
+from backends.model import Key, Kind, Snapshot
+from backends.recording.api import RecordedHistory
+from backends.recording.location import recording_path
+from backends.recording.reader import open_recording
+from backends.timeline.incident import Timeline
+from backends.timeline.reading import read_timeline
+from tui.headless import arguments, plain
+from tui.headless.arguments import Arguments
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
+from tui.headless.timeline.output import print_json, print_text
+from tui.options import UsageError
+
+_NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
+_DEFAULT_SINCE = "12h"
+#: The fewest characters of an ID that select an object.
+_MIN_ID = 4
+
+
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
+    """Prints the timeline and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
+    since, until = _period(args, time.time())
+    cluster = connection.cluster
+    settled = await settle(cluster, _NEED, args.timeout)
+    until = until or time.time()
+    recording = _open_recording(connection)
+    try:
+        timelines = read_timeline(
+            cluster, since, until, journal=connection.journal_path, recording=recording, timeout=args.timeout
+        )
+        async with contextlib.aclosing(timelines):
+            async for timeline in timelines:
+                complete = timeline
+    finally:
+        if recording is not None:
+            recording.close()
+    names = {lane.key: lane.name for lane in complete.lanes}
+    if args.positionals:
+        complete = _only(complete, _named(args.positionals[0], names, cluster.snapshot))
+    if args.json:
+        print_json(complete, names)
+    else:
+        print_text(complete, names, plain.Style(connection.style.colour), evidence=args.evidence)
+    plain.print_skipped(settled.skipped, args.json, cluster)
+    return 3 if settled.skipped else 0
+
+
+def _period(args: Arguments, now: float) -> tuple[float, float | None]:
+    """Returns the start, and the end unless that is now. Without ``--since``, the period lasts 12 hours."""
+    if len(args.positionals) > 1:
+        raise UsageError("timeline takes one name; quote a time with spaces: --since 'yesterday 22:00'")
+    until = arguments.since(args.until, now, "--until") if args.until else now
+    since = arguments.since(args.since, now) if args.since else arguments.since(_DEFAULT_SINCE, min(until, now))
+    if since >= min(until, now):
+        raise UsageError(f"--since must be {'before --until' if until < now else 'in the past'}")
+    return since, until if until < now else None
+
+
+def _open_recording(connection: ConnectedCluster) -> RecordedHistory | None:
+    if connection.demo:
+        from tui.demo import DemoTransport
+
+        link = connection.cluster.engine.link
+        return link.open_recording() if isinstance(link, DemoTransport) else None
+    try:
+        path = recording_path(Path(folders.state()), connection.cluster.snapshot)
+        return open_recording(path) if path.exists() else None
+    except BackendError as error:
+        plain.print_message(f"the recording is not used: {error} {error.hint}".strip())
+        return None
+
+
+def _named(name: str, lanes: Mapping[Key, str], snapshot: Snapshot) -> set[Key]:
+    """Returns the lanes of a node, service, stack or container. A task's container stands for its service."""
+    keys = {key for key, lane_name in lanes.items() if lane_name == name}
+    keys |= {service.key for service in snapshot.services.values() if service.stack == name}
+    by_id = not keys and len(name) >= _MIN_ID
+    keys |= {key for key in lanes if by_id and key.id.startswith(name)}
+    for container in snapshot.containers.values():
+        if name in (container.name, container.project) or (by_id and container.id.startswith(name)):
+            keys.add(Key(Kind.SERVICE, container.service_id) if container.service_id else container.key)
+    if not keys or not name:
+        raise UsageError(f"there is no node, service, stack or container {name}, and none in this period")
+    return keys
+
+
+def _only(timeline: Timeline, keys: set[Key]) -> Timeline:
+    """Keeps the incidents of these lanes. What a node does not know may also concern a service or container."""
+    only_nodes = all(key.kind is Kind.NODE for key in keys)
+    return replace(
+        timeline,
+        incidents=tuple(incident for incident in timeline.incidents if keys.intersection(incident.lanes)),
+        gaps=tuple(
+            gap
+            for gap in timeline.gaps
+            if gap.lane is None or gap.lane in keys or (gap.lane.kind is Kind.NODE and not only_nodes)
+        ),
+    )

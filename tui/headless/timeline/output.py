@@ -1,0 +1,114 @@
+"""Prints a timeline as text or JSON."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
+
+from backends.api import Json
+from backends.model import Key
+from backends.state.wording import listing
+from backends.timeline.incident import HistoryGap, Incident, Timeline
+from tui.headless import plain
+
+
+def print_json(timeline: Timeline, names: Mapping[Key, str]) -> None:
+    for incident in timeline.incidents:
+        plain.record(_incident_record(incident, names))
+    for gap in timeline.gaps:
+        plain.record(_gap_record(gap, names))
+
+
+def _utc(at: float) -> str:
+    return datetime.fromtimestamp(at, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def _object(key: Key, names: Mapping[Key, str]) -> Json:
+    return {"kind": key.kind.value, "id": key.id, "name": names.get(key, "")}
+
+
+def _incident_record(incident: Incident, names: Mapping[Key, str]) -> dict[str, Json]:
+    return {
+        "type": "incident",
+        "id": incident.id,
+        "kind": incident.kind.value,
+        "severity": {"err": "error", "warn": "warning"}.get(incident.severity, "change"),
+        "start": _utc(incident.start),
+        "end": None if incident.end is None else _utc(incident.end),
+        "started_earlier": incident.started_earlier,
+        "summary": incident.summary,
+        "title": incident.title,
+        "cause": incident.cause or None,
+        "effects": [*incident.effects],
+        "concurrent": [*incident.concurrent],
+        "count": incident.count,
+        "objects": [_object(key, names) for key in incident.lanes],
+        "evidence": [
+            {"time": _utc(seen.at), "source": seen.source, "node": seen.node or None, "text": seen.text}
+            for seen in incident.evidence
+        ],
+    }
+
+
+def _gap_record(gap: HistoryGap, names: Mapping[Key, str]) -> dict[str, Json]:
+    return {
+        "type": "gap",
+        "start": _utc(gap.start),
+        "end": _utc(gap.end),
+        "object": None if gap.lane is None else _object(gap.lane, names),
+        "source": gap.source,
+        "reason": gap.reason,
+        "hint": gap.hint or None,
+        "total": gap.total,
+    }
+
+
+def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style, *, evidence: bool) -> None:
+    def clock(at: float) -> str:
+        return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
+
+    indent = " " * (len(clock(timeline.since)) + 2)
+    for incident in timeline.incidents:
+        earlier = " (began earlier)" if incident.started_earlier else ""
+        kind = f"  {incident.kind.value:<16}  "
+        plain.line(
+            ((clock(incident.start), "muted"), (kind, incident.severity), (incident.summary + earlier, "")), style
+        )
+        if incident.concurrent:
+            plain.line(((f"{indent}{'':<18}at the same time: {'; '.join(incident.concurrent)}", "muted"),), style)
+        for seen in incident.evidence if evidence else ():
+            source = f"{seen.source} of {seen.node}" if seen.node and seen.source.endswith("log") else seen.source
+            plain.line(((f"{indent}{clock(seen.at)[-8:]}  {source}: ", "muted"), (seen.text, "")), style)
+    if not timeline.incidents:
+        known = " in what is known" if timeline.gaps else ""
+        plain.write(f"No incidents{known} from {clock(timeline.since)} to {clock(timeline.until)}.\n")
+    if timeline.gaps:
+        _print_gaps(timeline, names, style, clock)
+
+
+def _print_gaps(
+    timeline: Timeline, names: Mapping[Key, str], style: plain.Style, clock: Callable[[float], str]
+) -> None:
+    """Prints one line for each source, reason and period, with the objects that have that gap."""
+    periods: dict[tuple[Key | None, str, str], list[list[float]]] = defaultdict(list)
+    for gap in timeline.gaps:
+        parts = periods[gap.lane, gap.source, gap.reason]
+        if parts and gap.start <= parts[-1][1]:
+            parts[-1][1] = gap.end
+        else:
+            parts.append([gap.start, gap.end])
+    lines: dict[tuple[str, str, str], list[str]] = defaultdict(list)
+    for (lane, source, reason), parts in periods.items():
+        for start, end in parts:
+            first = f"from {clock(start)} " if start > timeline.since + 1 else ""
+            last = f"until {clock(end)}" if end < timeline.until - 1 else ""
+            lines[f"{first}{last}".strip(), source, reason] += [] if lane is None else [names.get(lane, lane.id[:12])]
+    plain.write("\n")
+    plain.line((("Not known:", "bold"),), style)
+    for (period, source, reason), objects in lines.items():
+        of = f" of {listing(sorted(objects), plain.MAX_NAMES)}" if objects else ""
+        plain.line(((f"  {source}{of}", "warn"), (f"{period and f' {period}'}: {reason}", "")), style)
+    for hint in dict.fromkeys(gap.hint for gap in timeline.gaps if gap.hint):
+        plain.line(((f"  {hint}", "muted"),), style)
