@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from backends.recording.chunks import MAX_CHUNK, MAX_TIME, Chunk, packed, unpacked
-from backends.recording.errors import DamagedRecording, InvalidContent, NewerRecording, RecordingError
+from backends.recording.errors import DamagedRecording, InvalidContent, NewerRecording, RecordingError, RecordingFull
 
 #: The version of the format, stored as ``user_version``.
 FORMAT = 1
@@ -32,8 +32,8 @@ _SCHEMA = (
 PAGE_SIZE = 4096
 #: Seconds that one read of an untrusted file may take.
 _READ_TIMEOUT = 30.0
-#: Most bytes that one query may decompress, and most rows that it may return.
-_MAX_BYTES, _MAX_ROWS = 512 << 20, 500_000
+#: Most bytes that a reader decompresses for one moment, and most rows of a query.
+_MAX_BYTES, _MAX_ROWS = 256 << 20, 500_000
 _DAMAGE = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_TOOBIG", "SQLITE_ERROR")
 
 
@@ -53,6 +53,8 @@ class Database:
         self._read_only = parameters.startswith("mode=ro")
         self._lock = threading.RLock()
         self._deadline = float("inf")
+        self.bytes_read = 0
+        """Counts towards ``_MAX_BYTES``. Each transaction resets it, and so must one that reads several moments."""
         with self._translating():
             uri = f"{path.absolute().as_uri()}?{parameters}"
             self._sql = sqlite3.connect(uri, uri=True, isolation_level=None, check_same_thread=False)
@@ -136,6 +138,7 @@ class Database:
         """Gives a consistent view, and commits all writes or none. Raises ``RecordingError``."""
         with self._lock, self._translating():
             self._deadline = time.monotonic() + _READ_TIMEOUT if self._read_only and timed else float("inf")
+            self.bytes_read = 0
             self._sql.execute("BEGIN")
             try:
                 yield
@@ -159,7 +162,8 @@ class Database:
             if code == "SQLITE_INTERRUPT":
                 raise self._too_slow() from error
             verb = "read" if self._read_only else "written"
-            raise RecordingError(f"{self.path} cannot be {verb}: {reason or 'out of memory'}.") from error
+            kind = RecordingFull if code == "SQLITE_FULL" else RecordingError
+            raise kind(f"{self.path} cannot be {verb}: {reason or 'out of memory'}.") from error
 
     def _too_slow(self) -> RecordingError:
         return RecordingError(f"Reading {self.path} took more than {_READ_TIMEOUT:g} s.", hint="Try a shorter period.")
@@ -194,17 +198,19 @@ class Database:
         within = self.times("SELECT at FROM key_frames WHERE at > ? AND at <= ? ORDER BY at", since, until)
         return [at for (at,) in before + within]
 
-    def chunks(self, stream: str, since: int, until: int) -> Iterator[Chunk]:
-        """Yields the chunks of a stream that overlap a period, oldest first."""
+    def rows(self, stream: str, since: int, until: int) -> list[int]:
+        """Returns the IDs of a stream's rows that overlap a period, oldest first."""
         rows = "SELECT id FROM chunks WHERE stream = ? AND last >= ? AND first <= ? ORDER BY last, id"
-        return self.read([id for (id,) in self.query(rows, stream, since, until)])
+        return [id for (id,) in self.query(rows, stream, since, until)]
+
+    def chunks(self, stream: str, since: int, until: int) -> Iterator[Chunk]:
+        return self.read(self.rows(stream, since, until))
 
     def read(self, ids: Sequence[int]) -> Iterator[Chunk]:
-        size = 0
         for id in ids:
             chunk = self.chunk(id)
-            size += chunk.size
-            if size > _MAX_BYTES:
+            self.bytes_read += chunk.size
+            if self._read_only and self.bytes_read > _MAX_BYTES:
                 raise InvalidContent(f"one moment takes more than {_MAX_BYTES >> 20} MiB")
             yield chunk
 
@@ -228,12 +234,13 @@ class Database:
 def _uses_log(path: Path) -> bool:
     """Returns whether a database has a write-ahead log. Refuses other files: a named pipe would block SQLite."""
     try:
-        for name in (f"{path}-wal", f"{path}-shm", f"{path}-journal"):
+        target = os.path.realpath(path)
+        for name in (f"{target}-wal", f"{target}-shm", f"{target}-journal"):
             if os.path.exists(name) and not os.path.isfile(name):
                 raise RecordingError(f"{name} is not a regular file.", hint="Remove it.")
         if not stat.S_ISREG(path.stat().st_mode):
             raise RecordingError(f"{path} is not a regular file.", hint="Name a file from `dnet-tui snapshot`.")
-        if os.path.exists(f"{path}-shm") and os.access(path, os.R_OK):
+        if os.path.exists(f"{target}-shm") and os.access(path, os.R_OK):
             return True  # it may be open in this process, whose locks would end with any ``close`` of the file
         with path.open("rb") as file:
             header = file.read(20)

@@ -17,6 +17,10 @@ class NewerRecording(RecordingError):
     """The file has a format that only a later release understands."""
 
 
+class RecordingFull(RecordingError):
+    """The disk is full, or the file has reached its size limit."""
+
+
 class RecordingLocked(RecordingError):
     """Another process is recording this cluster."""
 

@@ -36,26 +36,26 @@ def export_period(source: Path, target: Path, since: float, until: float) -> lis
             with contextlib.closing(copy), copy.transaction():
                 for span in spans:
                     copy.query("INSERT INTO spans VALUES (?, ?)", *span)
-                _copy_state(recording, copy, spans[0][0], spans[-1][1])
-                _copy_streams(recording, copy, first, spans[-1][1])
+                _copy(recording, copy, first, spans[0][0], spans[-1][1])
             os.replace(name, target)
         except OSError as error:
             raise RecordingError(f"{target} cannot be written: {error.strerror}.") from error
     return [(start / 1000, end / 1000) for start, end in spans]
 
 
-def _copy_state(recording: Database, copy: Database, since: int, until: int) -> None:
-    for key_frame in recording.key_frames(since, until):
-        copy.query("INSERT INTO key_frames VALUES (?)", max(key_frame, since))
+def _copy(recording: Database, copy: Database, since: int, first: int, last: int) -> None:
+    """Copies the state from ``first`` to ``last``, and the events from ``since``, which may be earlier."""
+    for key_frame in recording.key_frames(first, last):
+        copy.query("INSERT INTO key_frames VALUES (?)", max(key_frame, first))
+    tasks: set[bytes] = set()
     for stream in values.STATE:
-        for _, chunk in periods(recording, stream, since, until):
+        for _, chunk in periods(recording, stream, first, last):
             copy.insert(stream, Level.FINAL, chunk)
-
-
-def _copy_streams(recording: Database, copy: Database, since: int, until: int) -> None:
-    """Copies events, samples and log lines. The samples that are still valid at ``since`` are copied too."""
-    rows = "SELECT id, stream FROM chunks WHERE last >= ? AND first <= ? ORDER BY last, id"
-    for id, stream in recording.query(rows, since - SAMPLE_LIFE, until):
-        if stream not in values.STATE:
-            start = since if stream == values.EVENTS else since - SAMPLE_LIFE
-            copy.insert(stream, Level.FINAL, recording.chunk(id).between(start, until))
+            tasks.update(chunk.keys if stream == "tasks" else ())
+    # The first moment needs the samples that are still valid then, and the log lines of its tasks.
+    sampled = max(first - SAMPLE_LIFE, recording.value("SELECT max(first) FROM spans WHERE first <= ?", first))
+    starts = {values.EVENTS: since, **dict.fromkeys((values.METRICS, values.TRAFFIC, values.TASK_TRAFFIC), sampled)}
+    starts |= {values.LOG + task_id: 0 for task_id in values.decode_all(str, tasks)}
+    for stream, start in starts.items():
+        for id in recording.rows(stream, start, last):
+            copy.insert(stream, Level.FINAL, recording.chunk(id).between(start, last))

@@ -21,6 +21,8 @@ from backends.recording.values import MAX_INT, decode, encode
 
 #: Milliseconds that one thinned sample covers.
 THINNED_INTERVAL = 300_000
+#: Most containers whose metrics a reader accepts for one moment.
+MAX_CONTAINERS = 300_000
 #: Columns besides the fields of ``Load``: the node's own metrics, and the containers' IDs.
 _NODE, _NAMES = "node", "names"
 #: Fields that vary from sample to sample. They keep the upper 16 bits of a 32-bit float, and thinning keeps their peak.
@@ -75,7 +77,10 @@ class StoredSample:
 
     @cached_property
     def _names(self) -> list[str]:
-        return decode(list[str], self.stored[_NAMES]) if _NAMES in self.stored else []
+        names = decode(list[str], self.stored[_NAMES]) if _NAMES in self.stored else []
+        if len(names) > MAX_CONTAINERS:
+            raise InvalidContent("it has metrics of too many containers")
+        return names
 
     @cached_property
     def _columns(self) -> list[Sequence[Any]]:

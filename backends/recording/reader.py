@@ -15,7 +15,7 @@ from backends.recording import values
 from backends.recording.chunks import MAX_TIME, REMOVED, Chunk, milliseconds
 from backends.recording.database import Database
 from backends.recording.errors import InvalidContent, RecordingError
-from backends.recording.metrics import THINNED_INTERVAL, StoredSample, samples_of
+from backends.recording.metrics import MAX_CONTAINERS, THINNED_INTERVAL, StoredSample, samples_of
 from backends.recording.values import decode, decode_all
 from backends.state.alarms import Alarm
 from backends.state.fold.draft import FIELDS
@@ -30,7 +30,7 @@ _BY_ID = frozenset({*FIELDS.values(), "stacks", "own_configs", "relays", "relays
 #: Milliseconds for which a sample of metrics or connections stays valid.
 SAMPLE_LIFE = 2 * THINNED_INTERVAL
 #: Most bytes of objects that one call returns.
-_MAX_RESULT = 512 << 20
+_MAX_RESULT = 256 << 20
 
 
 def open_recording(path: Path) -> RecordedHistory:
@@ -81,11 +81,13 @@ class RecordingReader:
                     fields[stream] = decode(kind, value)
             for stream in values.MAPPINGS.keys() - {values.ALARMS}:
                 fields[stream] = MappingProxyType(self._mapping(stream, key_frames[0], time))
-            load = {
-                node_id: node_load
-                for node_id, samples in self._samples_before(time).items()
-                if (node_load := samples[-1].whole()) is not None
-            }
+            load, containers = {}, 0
+            for node_id, samples in self._samples_before(time).items():
+                if (node_load := samples[-1].whole()) is not None:
+                    load[node_id] = node_load
+                    containers += len(node_load.containers)
+                    if containers > MAX_CONTAINERS:
+                        raise InvalidContent("it has metrics of too many containers")
         return Snapshot(**fields, load=MappingProxyType(load))
 
     def _mapping(self, stream: str, key_frame: int, time: int) -> dict[Any, Any]:
@@ -222,6 +224,7 @@ def periods(database: Database, stream: str, since: int, until: int) -> Iterator
     key_frames = database.key_frames(since, until)
     for key_frame, following in zip(key_frames, [*key_frames[1:], until + 1], strict=False):
         start, state, changes = max(key_frame, since), dict[bytes, bytes](), Chunk()
+        database.bytes_read = 0
         for chunk in database.chunks(stream, key_frame, following - 1):
             state.update(chunk.known_at(start))
             for key, time, value in zip(chunk.keys, chunk.times, chunk.values, strict=True):

@@ -12,7 +12,14 @@ import msgspec
 
 from backends.model import Service
 from backends.recording.values import MAX_FLOAT, MAX_INT
-from backends.redaction import HIDDEN, redacted_argument, redacted_arguments, redacted_text, redacted_value
+from backends.redaction import (
+    HIDDEN,
+    is_secret_name,
+    redacted_argument,
+    redacted_arguments,
+    redacted_text,
+    redacted_value,
+)
 
 T = TypeVar("T")
 
@@ -30,6 +37,7 @@ class Redactor:
     def __init__(self) -> None:
         self._text: Callable[[str], str] = lru_cache(_CACHED)(_text)
         self._pair: Callable[[str, str], tuple[str, str]] = lru_cache(_CACHED)(self._redacted_pair)
+        self._is_secret_name = lru_cache(_CACHED)(is_secret_name)
         self._arguments = lru_cache(_CACHED)(_arguments)
 
     def __call__(self, value: T) -> T:
@@ -54,10 +62,7 @@ class Redactor:
             is_text = value and all(type(member) is str for member in value)
             return self._arguments(tuple(value), ()) if is_text else tuple(map(self._walk, value))
         if isinstance(value, Mapping):
-            return dict(
-                self._pair(key, member) if type(key) is type(member) is str else (self._walk(key), self._walk(member))
-                for key, member in value.items()
-            )
+            return dict(map(self._item, value.keys(), value.values()))
         if isinstance(value, tuple):
             return kind(*map(self._walk, value))
         if isinstance(value, frozenset):
@@ -66,8 +71,16 @@ class Redactor:
             return kind(**{field.name: self._walk(getattr(value, field.name)) for field in dataclasses.fields(kind)})
         return value
 
+    def _item(self, key: Any, value: Any) -> tuple[Any, Any]:
+        if type(key) is str and type(value) is str:
+            return self._pair(key, value)
+        if type(key) is str and type(value) in (tuple, list) and all(type(member) is str for member in value):
+            value = [self._pair(key, member)[1] for member in value]
+        return self._walk(key), self._walk(value)
+
     def _redacted_pair(self, name: str, value: str) -> tuple[str, str]:
-        return self._text(name), _storable(redacted_value(name, value))
+        is_public = _is_plain(value) and not self._is_secret_name(name)
+        return self._text(name), value if is_public else _storable(redacted_value(name, value))
 
 
 def redacted_lines(lines: Sequence[str], environment: Iterable[str] = ()) -> list[str]:

@@ -36,10 +36,10 @@ STATE = (*MAPPINGS, *SCALARS)
 
 #: Largest magnitudes. Most floats are times, and even the difference of two must be a valid date.
 MAX_FLOAT, MAX_INT = 3e10, 2**64 - 1
-#: Most objects that one call decodes, including nested ones. An empty object takes one byte in the file.
-_MAX_OBJECTS = 5_000_000
+#: Most objects that one call decodes, including nested ones and labels. An empty object takes one byte in the file.
+_MAX_OBJECTS = 8_000_000
 _BATCH = 500_000
-_TEXT = (str, bool, dict[str, str], tuple[str, ...])
+_TEXTS = (dict[str, str], tuple[str, ...])
 
 encode = msgspec.msgpack.Encoder().encode
 
@@ -82,14 +82,19 @@ def _check(values: Sequence[Any]) -> int:
             if max(map(abs, group)) > (MAX_FLOAT if kind is float else MAX_INT) or math.isnan(sum(group)):
                 raise InvalidContent("a number is out of range")
         elif issubclass(kind, tuple | frozenset | list):
-            count += _check(list(chain.from_iterable(group)))
+            count += sum(map(len, group)) + _check(list(chain.from_iterable(group)))
         elif issubclass(kind, dict):
             count += _check(list(chain.from_iterable(map(dict.values, group))))
         elif issubclass(kind, msgspec.Struct) or dataclasses.is_dataclass(kind):
-            count += len(group) + sum(_check(list(map(getter, group))) for getter in _fields_with_numbers(kind))
+            nested, texts = _fields_to_check(kind)
+            count += len(group) + sum(_check(list(map(getter, group))) for getter in nested)
+            count += sum(sum(map(len, map(getter, group))) for getter in texts)
     return count
 
 
 @cache
-def _fields_with_numbers(kind: type) -> tuple[attrgetter[Any], ...]:
-    return tuple(attrgetter(name) for name, hint in get_type_hints(kind).items() if hint not in _TEXT)
+def _fields_to_check(kind: type) -> tuple[list[attrgetter[Any]], list[attrgetter[Any]]]:
+    """Returns getters for the fields that may hold numbers, and for those that hold several texts."""
+    hints = get_type_hints(kind).items()
+    nested = [attrgetter(name) for name, hint in hints if hint not in (str, bool, *_TEXTS)]
+    return nested, [attrgetter(name) for name, hint in hints if hint in _TEXTS]

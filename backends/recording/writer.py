@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shutil
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import compress, repeat
@@ -18,7 +19,7 @@ from backends.model.load import NodeLoad
 from backends.recording import compaction, values
 from backends.recording.chunks import MAX_TIME, MAX_VALUE, REMOVED, Chunk, milliseconds
 from backends.recording.database import PAGE_SIZE, Database, Level
-from backends.recording.errors import DamagedRecording, RecordingError
+from backends.recording.errors import DamagedRecording, RecordingError, RecordingFull
 from backends.recording.limits import RecordingLimits
 from backends.recording.lock import lock_recording
 from backends.recording.metrics import add_sample
@@ -40,6 +41,7 @@ _REMEMBERED_EVENTS = 20_000
 #: Most events that are kept in memory while the file cannot be written.
 _MAX_WAITING_EVENTS = 10_000
 _LAST_TIME = "SELECT last FROM spans ORDER BY first DESC LIMIT 1"
+_EXTEND_SPAN = "UPDATE spans SET last = ? WHERE first = (SELECT max(first) FROM spans)"
 _MISSING = object()
 
 
@@ -69,8 +71,7 @@ class RecordingWriter:
         self._key_frame = self._unmerged_size = self._changes_size = self._key_frame_size = self._growth = 0
         self._pending: defaultdict[str, Chunk] = defaultdict(Chunk)
         self._recorded_events: set[int] = set()
-        self._span: list[int] = []
-        """The first and last time of the current span; empty between spans."""
+        self._in_span = False
         self._objects: dict[str, Mapping[Any, Any]] = {}
         self._stored: dict[str, dict[Any, tuple[bytes, bytes]]] = defaultdict(dict)
         """The encoded key and value of each of ``_objects``."""
@@ -94,6 +95,9 @@ class RecordingWriter:
         return self._database
 
     def _open(self) -> Database:
+        if self._lock is not None and not os.fstat(self._lock).st_nlink:  # the user has deleted the recordings
+            removed, self._lock = self._lock, lock_recording(self.path)
+            os.close(removed)
         database = Database.for_writing(self.path, self._redacted(self._name), shared=True)
         try:
             log = self._limits.size // 16
@@ -135,7 +139,7 @@ class RecordingWriter:
 
     def _write_state(self, at: float, snapshot: Snapshot, alarms: Sequence[Alarm] | None) -> None:
         time = self._monotonic(milliseconds(at))
-        is_key_frame = not self._span or (time > self._time and self._needs_key_frame(time))
+        is_key_frame = not self._in_span or (time > self._time and self._needs_key_frame(time))
         if is_key_frame:
             self._flush()
             time = max(time, self._time + 1)
@@ -147,7 +151,6 @@ class RecordingWriter:
                     self._changes_size += self._add(stream, key, value)
         if is_key_frame:
             self._write_key_frame()
-        self._span[1] = time
         self._add_metrics(snapshot.load)
 
     def _monotonic(self, clock: int) -> int:
@@ -209,9 +212,7 @@ class RecordingWriter:
 
     def _write_key_frame(self) -> None:
         database, time = self.open(), self._time
-        if not self._span:
-            self._span, self._loads = [time, time], {}
-        self._key_frame = self._merged_at = self._span[1] = time
+        self._key_frame = self._merged_at = time
         self._key_frame_size = self._changes_size = self._unmerged_size = self._growth = 0
         with database.transaction():
             for stream, stored in self._stored.items():
@@ -220,7 +221,9 @@ class RecordingWriter:
                 database.insert(stream, Level.MERGED, chunk)
                 self._key_frame_size += chunk.size
             database.query("INSERT INTO key_frames VALUES (?)", time)
-            database.query("REPLACE INTO spans VALUES (?, ?)", *self._span)
+            database.query(_EXTEND_SPAN if self._in_span else "INSERT INTO spans VALUES (?1, ?1)", time)
+        if not self._in_span:
+            self._in_span, self._loads = True, {}
         self._tidy(database)
 
     def _add_metrics(self, loads: Mapping[str, NodeLoad]) -> None:
@@ -253,25 +256,25 @@ class RecordingWriter:
 
     def write_traffic(self, traffic: Traffic, *, by_task: bool) -> None:
         """Records the connections at the time of the last ``write``."""
-        if self._span:
+        if self._in_span:
             self._add(values.TASK_TRAFFIC if by_task else values.TRAFFIC, b"", self._encoded(traffic))
 
     def write_last_lines(self, task_id: str, lines: Sequence[str], environment: Iterable[str] = ()) -> None:
         """Records the end of a failed task's log. The secrets in its ``environment`` are hidden in it."""
         value = encode(redacted_lines(lines, environment))
-        if self._span and len(value) <= MAX_VALUE:
+        if self._in_span and len(value) <= MAX_VALUE:
             self._add(values.LOG + task_id, b"", value)
 
     def interrupt(self) -> None:
         """Ends the span at the last ``write``. The time until the next one is a gap."""
         self.flush()
-        self._span = []
+        self._in_span = False
 
     def flush(self) -> None:
         """Commits what is buffered, and enforces the limits."""
         with self._recovering():
             self._flush()
-            if self._database is not None and self._span:
+            if self._database is not None and self._in_span:
                 if self._unmerged_size > _MERGE_SIZE or self._time - self._merged_at > _MERGE_AFTER:
                     compaction.merge_fresh(self._database)
                     self._merged_at, self._unmerged_size = self._time, 0
@@ -280,7 +283,7 @@ class RecordingWriter:
                     self._tidy(self._database)
 
     def _flush(self) -> None:
-        if self._database is None or not self._span:
+        if self._database is None or not self._in_span:
             return
         if _inode(self.path) != self._inode:
             raise RecordingError(f"{self.path} was removed or replaced.")
@@ -288,7 +291,7 @@ class RecordingWriter:
             for stream, chunk in self._pending.items():
                 level = Level.FINAL if stream.startswith(values.LOG) else Level.FRESH
                 self._growth += self._database.insert(stream, level, chunk)
-            self._database.query("REPLACE INTO spans VALUES (?, ?)", *self._span)
+            self._database.query(_EXTEND_SPAN, self._time)
         self._pending.clear()
 
     def _tidy(self, database: Database) -> None:
@@ -301,12 +304,21 @@ class RecordingWriter:
             yield
         except RecordingError as error:
             self._pending = defaultdict(Chunk, {values.EVENTS: self._pending[values.EVENTS]})
-            self._span = []
+            self._in_span = False
             if isinstance(error, DamagedRecording):
                 self._set_aside("damaged", str(error))
             elif _inode(self.path) != self._inode:
                 self._close_file()
+            elif isinstance(error, RecordingFull) and self._database is not None:
+                self._make_room(self._database, error)
             raise
+
+    def _make_room(self, database: Database, error: RecordingFull) -> None:
+        """Deletes the oldest period if the size limit, not the disk, has stopped a write."""
+        with contextlib.suppress(RecordingError, OSError):
+            if shutil.disk_usage(self.path.parent).free > self._limits.size:
+                error.hint = "If this goes on, the size limit is too low for this cluster: raise record.max_size."
+                compaction.delete_oldest(database, 0, compaction.used_bytes(database) - 1)
 
     def _set_aside(self, suffix: str, reason: str) -> None:
         """Renames the file. It replaces the last one with that suffix, so that such files cannot fill the disk."""
@@ -325,7 +337,7 @@ class RecordingWriter:
     def _close_file(self) -> None:
         if self._database is not None:
             self._database.close()
-        self._database, self._span = None, []
+        self._database, self._in_span = None, False
 
     def close(self) -> None:
         """Commits what is buffered, and releases the lock."""

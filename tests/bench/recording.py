@@ -60,6 +60,7 @@ class _Simulation:
     def __init__(self, snapshot: Snapshot, churn: bool) -> None:
         self._snapshot, self._churn, self._random = snapshot, churn, random.Random(1)
         self._ids, self._service_ids = list(snapshot.containers), list(snapshot.services)
+        self._networks = list(snapshot.networks.values())
         self._memory = [self._random.randrange(20 << 20, 900 << 20) for _ in self._ids]
         self._maps = {name: dict(getattr(snapshot, name)) for name in ("containers", "tasks", "services")}
         self._number, self._measured, self._checked, self._exec_id = 0, 0.0, self._ids[0], ""
@@ -86,9 +87,9 @@ class _Simulation:
             return replace(event, scope="swarm", type="service", action="update", id=service.id, name=service.name)
         container, more = self._maps["containers"][self._ids[index]], {}
         if dice == 8:
-            network = container.networks[0]
-            attributes = {"container": container.id, "name": network.network, "type": "overlay"}
-            return replace(event, type="network", action="connect", id=network.network_id, attributes=attributes)
+            network = self._random.choice(self._networks)
+            attributes = {"container": container.id, "name": network.name, "type": "overlay"}
+            return replace(event, type="network", action="connect", id=network.id, attributes=attributes)
         if dice < 6:  # a health check is three events
             if dice % 3 == 0:
                 self._checked, self._exec_id = container, self._hex(64)

@@ -103,7 +103,13 @@ def test_the_deb_leaves_nothing_behind(swarm: Lab, unpack: Callable[[str], Path]
         "doc/dnet-tui/examples/config.toml",
     ):
         assert (root / "usr/share" / path).stat().st_size
+    assert [str(path) for path in files(root) ^ before if "dnet-tui-record" in path.name] == [
+        "usr/lib/systemd/system/dnet-tui-record@.service"
+    ]
     # AND used
+    run(swarm, root, "dnet-tui", "snapshot", "/tmp/now.dnet")
+    assert (root / "tmp/now.dnet").read_bytes().startswith(b"SQLite")
+    (root / "tmp/now.dnet").unlink()
     assert run(swarm, root, "dnet-tui", "--version") == f"dnet-tui {VERSION}\n"
     assert len([*map(json.loads, run(swarm, root, "dnet-tui", "nodes", "--json").splitlines())]) == 3
     with Tmux(inside(swarm, root, "dnet-tui", "-v", "containers")) as app:
