@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from backends.api import Interest
     from backends.cluster_api import Cluster, HostConnector, RouteSource
     from backends.engine.prefetch import Prefetch
+    from backends.recording.api import RecordedHistory
     from backends.swarm import SwarmCluster
     from tui.actions.line.history import CommandHistory
     from tui.config import Settings
@@ -161,6 +162,7 @@ class Composition:
             endpoint=spec.url,
             mark=banner.mark,
             journal=self._journal,
+            open_recording=lambda: _open_recording(cluster),
             readonly=banner.readonly,
             record=self._config.record if self._config.record.while_open else None,
         )
@@ -210,6 +212,14 @@ class Composition:
             endpoint=name,
             readonly=self._config.effective_readonly(self._options.readonly),
         )
+
+
+def _open_recording(cluster: Cluster) -> RecordedHistory | None:
+    from backends.recording.location import recording_path
+    from backends.recording.reader import open_recording
+
+    path = recording_path(Path(folders.state()), cluster.snapshot)
+    return open_recording(path) if os.path.exists(path) else None
 
 
 def _file_session(options: StartOptions) -> Session:

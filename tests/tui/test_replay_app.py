@@ -23,6 +23,7 @@ from textual.pilot import Pilot
 from backends import folders
 from backends.fake.past.recording import DemoRecording
 from backends.model import Caches, Event, Key, Kind, Snapshot
+from backends.recording.location import recording_path
 from backends.recording.reader import RecordingReader, open_recording
 from backends.recording.writer import RecordingWriter
 from tests.lab.relay import slow
@@ -334,6 +335,16 @@ async def test_absurd_values_in_a_file_crash_no_view(
         await s.pilot.press("less_than_sign", "equals_sign")
         await s.see("changed")
     assert [record for record in caplog.records if record.exc_info] == []
+
+
+async def test_a_session_finds_the_recording_of_its_engine(tmp_path: Path) -> None:
+    session, _ = Composition(parse(["-H", f"unix://{tmp_path}/none.sock"]), Settings()).initial_session()
+    assert session.open_recording() is None
+    with RecordingWriter(recording_path(Path(folders.state()), session.cluster.snapshot), "shop") as writer:
+        writer.write(NOW, session.cluster.snapshot)
+    with contextlib.closing(session.open_recording()) as recording:
+        assert recording.name == "shop"
+    await session.cluster.aclose()
 
 
 @pytest.mark.parametrize("content", [None, b"", b"not a recording"])
