@@ -48,7 +48,15 @@ def long_night(lab: Lab) -> None:
     """Also an OOM kill, a bad deploy that is rolled back, a drain, and the loss of two engines."""
     short_night(lab)
     docker, worker = lab.manager.docker, lab.nodes["worker1"]
-    docker(*_CREATE, "--name=night_oom", "--limit-memory=8m", BOX, "sh", "-c", "sleep 1; head -c 100000000 /dev/zero | tail")
+    docker(
+        *_CREATE,
+        "--name=night_oom",
+        "--limit-memory=8m",
+        BOX,
+        "sh",
+        "-c",
+        "sleep 1; head -c 100000000 /dev/zero | tail",
+    )
     with contextlib.suppress(Exception):  # the CLI reports the rollback as a failure
         docker("service", "update", "--no-resolve-image", "--entrypoint=false", "night_web", timeout=120)
     docker("node", "update", "--availability=drain", "worker2")

@@ -176,6 +176,20 @@ async def test_unrecorded_times_are_named_and_never_shown(night: Night) -> None:
         assert not s.app.workspace.is_replay
 
 
+async def test_a_cluster_has_one_replay_which_closes_with_it(night: Night) -> None:
+    async with run(live_app(night, other_contexts=["prod-eu"])) as s:
+        other, live = s.app.clusters.all
+        for view, time in (("nodes", START), ("tasks", END)):
+            s.app.clusters.show(live)
+            live.go(Location(view))
+            live.replay_at(time)
+            await s.at(time)
+            assert (len(s.app.clusters.all), s.app.workspace.location.view) == (3, view)
+        s.app.clusters.show(live)
+        await s.line("close")
+        await s.until(lambda: s.app.clusters.all == [other])
+
+
 async def test_without_a_recording_it_says_how_to_start_one() -> None:
     async with run(make_app()) as s:
         await s.line("at 03:12")
@@ -206,6 +220,8 @@ async def test_views_show_what_was_recorded(night: Night) -> None:
         s.app.workspace.replay_at(DEPLOY + 1, night.service("shop_worker"))
         await s.see("its last words")
         assert "shop_postgres" in await s.go(Location("traffic"))
+        s.app.workspace.go(Location("help"))
+        await s.see("previous, next event")
         assert "worker-5" in await s.go(Location("alarms"))
         for view in {spec.id for spec in (*LISTS, *INNER)} - VIEWS_REFUSED.keys() - {"endpoints", "rollout"}:
             await s.go(Location(view))

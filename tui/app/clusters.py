@@ -80,7 +80,11 @@ class OpenClusters:
             self._close(origin)
 
     def open_replay(self, live: Workspace, session: Session, start: Location) -> None:
-        """Adds a replay of ``live``'s cluster, and shows it unless the user has switched to another cluster."""
+        """Replaces the replay of ``live``'s cluster, and shows it unless the user has switched to another cluster."""
+        if (earlier := self.replay_of(live)) is not None:
+            if earlier.on_screen:
+                self.show(live)
+            self._close(earlier)
         workspace = self._mount(session, self.all.index(live) + 1, start)
         assert workspace.replay is not None
         workspace.replay.live = live

@@ -74,10 +74,6 @@ async def open_replay(live: Workspace, at: float, key: Key | None) -> None:
     clusters, session = live.app.clusters, live.session
     try:
         await wait_until(live.cluster, lambda: _is_identified(live.cluster.snapshot), _CONNECT_TIMEOUT)
-        if (workspace := clusters.replay_of(live)) is not None:
-            clusters.show(workspace)
-            workspace.replay_at(at, key)
-            return
         cluster = await asyncio.to_thread(_open_cluster, session, at)
     except BackendError as error:
         live.show_toast(f"{error} {error.hint}".strip())
@@ -124,11 +120,16 @@ def _start_location(shown: Location, snapshot: Snapshot, key: Key | None) -> Loc
     """Returns the row of ``key`` if given, else the view on screen or the nearest one that a replay has."""
     if key is not None and (view := f"{key.kind.value}s") in {spec.id for spec in LISTS}:
         return Location(view, cursor=key if key.id in getattr(snapshot, view) else None)
-    if key is None and shown.view not in {*VIEWS_REFUSED, "timeline", "contexts", "sessions", "help"}:
-        return shown
+    if key is None and shown.view not in {*VIEWS_REFUSED, "timeline", "contexts", "help"}:
+        return _portable(shown)
     if key is None and shown.scope and shown.view != "timeline":
         return _start_location(shown, snapshot, shown.scope[-1])
     return Location("overview")
+
+
+def _portable(location: Location) -> Location:
+    """Drops the cursor of the Events view, whose rows each workspace numbers differently."""
+    return replace(location, cursor=None) if location.view == "events" else location
 
 
 def describe_miss(moment: Moment) -> str:
@@ -214,9 +215,9 @@ class ReplayControls:
             return
         shown, left = workspace.pages.location, live.nav.location.view
         workspace.app.clusters.close_replay(workspace, live)
-        # The timeline, a form or a log waits where the user left it. Events are numbered differently in each cluster.
+        # The timeline, a form or a log waits where the user left it.
         if left not in {*VIEWS_REFUSED, "timeline"} and shown.view not in PAGE_IDS - {"describe", "why"}:
-            live.go(replace(shown, cursor=None) if shown.view == "events" else shown, replace=shown.view == left)
+            live.go(_portable(shown), replace=shown.view == left)
 
     # The other side of the differences
 

@@ -102,7 +102,7 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) 
     if task is None:
         return
     tail = logs[task.id]
-    sheet.head("Last log lines", sheet.ctx.key_hint("l", "logs"))
+    sheet.head("Last log lines", () if sheet.ctx.replay else sheet.ctx.key_hint("l", "logs"))
     if tail.loading or not tail.lines:
         sheet.note("loading" if tail.loading else tail.problem or "empty")
     for text in tail.lines if whole or sheet.full else tail.lines[-_LOG_ROWS:]:

@@ -154,6 +154,8 @@ class Sheet:
 
         Until the command has loaded, ``start`` is shown as a placeholder, such as ``docker run``.
         """
+        if self.ctx.replay:  # the command is built from docker inspect
+            return self.detail(title, compact, "")
         command, note = self.ctx.commands.get(key, ("", ""))
         self.command(command or f"{start} …")
         if note:

@@ -117,7 +117,8 @@ def help_groups(
     # A page's own keys come first; for a list, the actions on its rows.
     own = [action for action in visible if action.heading == "Page"] + [a for a in visible if a.heading == "Object"]
     groups = [*_modes(keymap, context, fold), HelpGroup(title(view), _rows(own, context, fold))]
-    for name in ("Everywhere", "Views", "Panes", "List", "Program"):
+    names = ("Everywhere", "Views", "Panes", "List", "Program")
+    for name in ("Replay", *names) if context.ui.is_replay else (*names, "Replay"):
         groups.append(HelpGroup(name, _rows([action for action in visible if action.heading == name], context, fold)))
     if view not in INPUT_ONLY_VIEWS:
         groups.append(HelpGroup("Filter", tuple(HelpRow(*example) for example in FILTER_EXAMPLES)))

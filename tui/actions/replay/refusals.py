@@ -10,6 +10,7 @@ _INSPECT = "the output of docker inspect was not recorded"
 _FILES = "files were not recorded"
 _TESTS = "a replay cannot test the network"
 _NODES = "a replay connects to no node"
+_SHELLS = "a replay has no shells"
 _LIVE = "not recorded; it needs the live cluster"
 
 #: Why each view is unavailable.
@@ -18,6 +19,7 @@ VIEWS_REFUSED = {
     "yaml": _INSPECT,
     "files": _FILES,
     "reach": _NODES,
+    "sessions": _SHELLS,
     **dict.fromkeys(("trace", "doctor", "capture", "names"), _TESTS),
     **dict.fromkeys(("form", "join", "unlock", "all"), NO_CHANGES),
     **dict.fromkeys(("inside", "layers", "tokens", "disk", "revisions", "updates", "journal", "forwards"), _LIVE),
@@ -41,7 +43,7 @@ _ACTIONS_REFUSED = {
 def replay_refusal(action: ActionSpec) -> str:
     """Returns why ``action`` cannot run in a replay, or an empty string."""
     if action.id.startswith("shell"):
-        return "a replay has no shells"
+        return _SHELLS
     if action.changes:
         return NO_CHANGES
     return _ACTIONS_REFUSED.get(action.id) or _ACTIONS_REFUSED.get(action.id.partition(".")[0], "")

@@ -183,7 +183,8 @@ class ListPage(Page):
         key = self.ui.keymap.key
         describe = [(key("describe"), "describe")] if self.targets else []
         if self.pane_layout.detail_width:
-            return hints.keys(*describe, *([(key("yaml"), "yaml")] if describe else []))
+            has_yaml = describe and self.ui.session.replay is None
+            return hints.keys(*describe, *([(key("yaml"), "yaml")] if has_yaml else []))
         size = {"normal": "expand", "bigger": "hide", "off": "show"}[self.ui.detail_size]
         if self.pane_layout.only_detail:
             size = "list"

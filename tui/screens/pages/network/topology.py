@@ -169,7 +169,8 @@ class TopologyPage(Page):
         self.rule.show(left, () if empty else right, active=not self._on_detail, warn=stale)
         title = self._shown.title if self._shown else ""
         key = self.ui.keymap.key
-        keys = hints.keys((key("describe"), "describe"), (key("yaml"), "yaml")) if title else ()
+        yaml = key("yaml") if self.ui.session.replay is None else ""
+        keys = hints.keys((key("describe"), "describe"), (yaml, "yaml")) if title else ()
         self.detail_rule.show(((title, ""),) if title else (), keys, active=self._on_detail, warn=stale)
 
     # Widget messages
