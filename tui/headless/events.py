@@ -8,10 +8,10 @@ from collections.abc import Sequence
 
 from backends.api import EventLog
 from backends.cluster_api import Cluster
-from backends.model import Event, Kind, Snapshot
+from backends.model import Event, EventSource, Kind, Snapshot
 from backends.state.feed.listening import HISTORY
 from backends.state.wording import duration
-from tui.details.events import event_object, event_text
+from tui.details.events import event_object, event_text, mark_text
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
@@ -19,10 +19,13 @@ from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for
 from tui.options import UsageError
 from tui.render import RenderContext
 from tui.tables.events import EventRow, events_table
+from tui.text.ago import stamp
 from tui.text.fit import fit
 from tui.text.span import line
 
-_NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
+#: An engine's networks tell when it started.
+_KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK})
+_NEED = RequiredData(_KINDS, frozenset({Kind.CONTAINER}), everywhere=True)
 #: Engines replay buffered events without an end marker. The replay counts as finished after this many seconds of
 #: silence, or in total.
 _REPLAY_IDLE, _REPLAY_TIMEOUT = 0.5, 3.0
@@ -45,6 +48,8 @@ class Printer:
             self._number += 1
             row = EventRow(number=self._number, event=event)
             if self._filter and not self._filter.predicate(row, ctx):
+                if event.source is EventSource.GAP:
+                    plain.print_message(f"gap at {stamp(event.at)}: {mark_text(event, snapshot)}")
                 continue
             record = record_of(self._table, row, ctx)
             if self._json:

@@ -22,9 +22,10 @@ from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.tables.cells import ColumnOptions, text_column, time_column
 from tui.tables.spec import Column, Record, TableSpec
+from tui.tables.unconnected import unconnected_summary
 from tui.text.ago import clock, stamp
 from tui.text.span import Line, line, muted, plain
-from tui.text.symbols import sym
+from tui.text.symbols import bullet, sym
 
 #: Maximum number of events listed.
 LIMIT = 5000
@@ -74,11 +75,13 @@ class _EventRows:
         self._seen = 0
         self._batch: dict[int, Event] = {}
         self._relays: Mapping[str, RelayService] = {}
+        self._last_gap: float | None = None
 
     def all(self, snapshot: Snapshot, location: Location) -> Iterable[EventRow]:
         events = self._log.tail(LIMIT)
         self._seen, self._relays = self._log.total, snapshot.relays
-        first = self._seen - len(events)
+        first, self._last_gap = self._seen - len(events), None
+        self._note_gaps(events)
         rows = (EventRow(number=first + i, event=event) for i, event in enumerate(events))
         return [row for row in rows if _in_scope(row.event, location)]
 
@@ -92,9 +95,22 @@ class _EventRows:
         if total < seen or len(events) != total - seen or len(events) > _REBUILD_THRESHOLD:
             return None
         self._seen = total
+        self._note_gaps(events)
         self._batch = {seen + i: event for i, event in enumerate(events)}
         evicted = range(max(0, seen - LIMIT), max(0, total - LIMIT))
         return [Key(Kind.ENGINE, f"event/{number}") for number in (*self._batch, *evicted)]
+
+    def _note_gaps(self, events: Sequence[Event]) -> None:
+        if times := [event.at for event in events if event.source is EventSource.GAP]:
+            self._last_gap = max(self._last_gap or 0.0, *times)
+
+    def footer(self, ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
+        """Says which events are missing, even if the rows that mark them are filtered out or far down the list."""
+        rows = list(unconnected_summary(ctx, location, "events", cells))
+        if self._last_gap is not None:
+            text = f"events before {clock(self._last_gap, ctx.now)} are incomplete; :timeline reconstructs the past"
+            rows.append(line(bullet("look"), (text, "muted")))
+        return [*rows, line(("* detected by polling: engines send no event for it", "faint"))]
 
     def row_for(self, snapshot: Snapshot, location: Location, key: Key) -> EventRow | None:
         number = int(key.id.partition("/")[2])
@@ -169,6 +185,8 @@ def _in_scope(event: Event, location: Location) -> bool:
     scope = location.scope[-1]
     if scope.kind is Kind.NODE:
         return scope.id in (event.node_id, event.id)
+    if event.source is EventSource.GAP:
+        return True
     if scope.kind is Kind.STACK:
         return event.attributes.get("com.docker.stack.namespace") == scope.id or event.name.startswith(f"{scope.id}_")
     object_id = scope.id.rpartition("/")[2] if scope.kind in (Kind.VOLUME, Kind.IMAGE) else scope.id
@@ -280,8 +298,8 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
         fault=lambda r, ctx: r.event.severity in ("err", "warn") or r.is_mark,
         record=_record,
         detail=rows.detail,
-        footer=lambda *_: [line(("* detected by polling: engines send no event for it", "faint"))],
-        empty=("No events since dnet-tui started.", "docker events --since shows earlier ones."),
+        footer=rows.footer,
+        empty=("No events since dnet-tui started.", ":timeline shows earlier incidents."),
         shows_ages=False,
     )
 

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from backends.model import Kind, LinkState, Snapshot
 from backends.state.relations import relations
+from backends.state.wording import listing
 from tui.details.machines.access import blocked_nodes, missing_line
 from tui.details.objects import all_of, is_connected
 from tui.locations import Location
@@ -80,6 +81,17 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
         state = "not recorded" if ctx.replay else state
         out.append(cut_line((("? ", "muted"), (f"{state}: {names}", "muted")), cells))
     return out
+
+
+def unconnected_summary(ctx: RenderContext, location: Location, what: str, cells: int) -> Sequence[Line]:
+    """Renders one note for all nodes that are not connected, such as ``no events from worker-1: not connected``."""
+    snapshot = ctx.snapshot
+    missing = [id for id in snapshot.nodes if _concerns(id, location) and not is_connected(snapshot, id)]
+    if not missing:
+        return ()
+    text = f"no {what} from {listing(sorted(map(snapshot.node_name, missing)), 2)}: not connected"
+    key = ctx.key_hint("A", "connect") if blocked_nodes(ctx) else ctx.key_hint("2", "list nodes")
+    return (_fitted((("? ", "muted"), (text, "muted")), key, cells),)
 
 
 def _concerns(node_id: str, location: Location) -> bool:

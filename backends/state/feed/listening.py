@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import islice
 
 from msgspec.structs import replace
 
 from backends.api import Engine
 from backends.errors import Disconnected, TimedOut, Unreachable
-from backends.model import Event, EventSource
+from backends.model import Changes, Event, EventSource, Kind, Network
 from backends.state.event_times import fix_removal_times
 from backends.state.feed.clock import YIELD_DELAY, Clock, WakeableTimer
 from backends.state.feed.engine_status import PREFETCH_AGE, EngineStatus
@@ -41,6 +41,8 @@ RETRY_DELAY = 5.0
 NO_EVENTS = "No events: the engine's event stream does not open; lists are polled every few seconds instead."
 #: Number of events that an engine keeps (moby daemon/events: eventsLimit), and the larger number remembered here.
 _ENGINE_EVENT_LIMIT, _REMEMBERED = 256, 512
+#: Seconds by which the estimate of an engine's clock may be off.
+_CLOCK_ERROR = 1.0
 
 
 class EventListener:
@@ -92,6 +94,13 @@ class EventListener:
 
         Cleared once the past events that the engine replays after a reconnect prove that none were.
         """
+        self._history: tuple[float, float] | None = None
+        """The period that the first replay should cover, by the engine's clock."""
+        self._replayed: list[float] | None = []
+        """Times of the first replay's events; ``None`` once it is known whether the engine had dropped older ones."""
+        self._knows_start = False
+        self._networks: Mapping[str, Network] = {}
+        """The networks in which the engine's start was last looked for."""
 
     async def listen(self) -> None:
         """Reads Docker events until the stream ends, then raises the error that ended it.
@@ -131,6 +140,10 @@ class EventListener:
         self._seen_again = False
         async with self._engine.events(since) as batches:
             self._replay_until = self._clock.monotonic() + REPLAY_WITHIN
+            if self._history is None:
+                self._history = (since, self._status.engine_time())
+            else:
+                self._replayed = None
             self._set_problem("")
             self._timer.wake()
             try:
@@ -160,6 +173,17 @@ class EventListener:
 
     async def deliver(self) -> None:
         """Applies incoming Docker events to the cached cluster state, at most once every ``BATCH`` seconds."""
+        unsubscribe = self._store.subscribe(self._wake_for_networks)
+        try:
+            await self._deliver()
+        finally:
+            unsubscribe()
+
+    def _wake_for_networks(self, changes: Changes) -> None:
+        if not self._knows_start and Kind.NETWORK in changes.kinds:
+            self._timer.wake()
+
+    async def _deliver(self) -> None:
         while True:
             if self._possible_gap_since is not None and self._replay_until:
                 await self._timer.wait(max(0.0, self._replay_until - self._clock.monotonic()))
@@ -170,6 +194,8 @@ class EventListener:
                 self.flush(MAX_PER_FOLD)
                 await self._clock.sleep(YIELD_DELAY)
             self.flush()
+            if not self._knows_start:
+                self._mark_engine_start()
             if self._possible_gap_since is not None and 0.0 < self._replay_until <= self._clock.monotonic():
                 self._resolve_gap(continuous=self._swarm_events_suffice(0))
             await self._clock.sleep(pause)
@@ -184,6 +210,7 @@ class EventListener:
         events = [e if e.node_id == node_id else replace(e, node_id=node_id) for e in fix_removal_times(batch)]
         if self._possible_gap_since is not None:
             self._check_continuity(events)
+        self._mark_overflow(events)
         newest = self._remember(events)
         replayed: Sequence[Event] = ()
         if self._clock.monotonic() <= self._replay_until:
@@ -198,6 +225,36 @@ class EventListener:
         if folded.dirty:
             self._schedule.mark(folded.dirty, self._store.snapshot, self._clock.monotonic())
             self._on_dirty()
+
+    def _mark_overflow(self, events: Sequence[Event]) -> None:
+        """Marks a gap before the first replay if that fills the engine's buffer, which then drops older events."""
+        if self._history is None or self._replayed is None:
+            return
+        since, opened = self._history
+        times = [e.time for e in events if e.source is EventSource.ENGINE and e.time <= opened + _CLOCK_ERROR]
+        self._replayed += times
+        if len(self._replayed) >= _ENGINE_EVENT_LIMIT:
+            end, self._replayed = min(self._replayed) - 1e-3, None
+            text = f"earlier events are lost: the engine keeps only its last {_ENGINE_EVENT_LIMIT}"
+            self._store.apply([Gap(min(since, end), end, self._status.node_id, text, "overflow")])
+        elif not times and self._clock.monotonic() > self._replay_until:
+            self._replayed = None
+
+    def _mark_engine_start(self) -> None:
+        """Marks a gap if the engine started during the period of the first replay: it has no events from before.
+
+        The API does not report that time, but an engine creates its ``bridge`` network anew when it starts. With
+        ``live-restore`` and running containers it does not, and the restart goes unmarked.
+        """
+        node_id, snapshot = self._status.node_id, self._store.snapshot
+        if self._history is None or snapshot.networks is self._networks:
+            return
+        self._networks = snapshot.networks
+        bridge = next((net for net in self._networks.values() if net.name == "bridge" and net.node_id == node_id), None)
+        self._knows_start, (since, opened) = bridge is not None, self._history
+        if bridge is not None and bridge.created is not None and since < bridge.created <= opened:
+            text = "the engine started: any earlier events of its containers are lost"
+            self._store.apply([Gap(since, bridge.created, node_id, text, "started")])
 
     def _remember(self, events: Sequence[Event]) -> float | None:
         """Remembers ``events`` in order to spot duplicates after a reconnect.
@@ -257,10 +314,11 @@ class EventListener:
         ``continuous`` means that none were lost. ``before`` holds the events that the engine resent on reconnecting.
         """
         since, self._possible_gap_since = self._possible_gap_since, None
-        self._was_down = False
+        was_down, self._was_down = self._was_down, False
         if continuous or since is None:
             return
         end = min((e.time for e in before), default=self._status.engine_time())
         end = max(end, since)
-        text = f"{duration(end - since)} of events may be missing: the engine no longer has them, or was restarted"
+        why = "the engine was restarted" if was_down else "the engine no longer has them, or was restarted"
+        text = f"{duration(end - since)} of events may be missing: {why}"
         self._store.apply([Gap(since, end, self._status.node_id, text)])

@@ -244,4 +244,4 @@ def _mark(mark: StreamMark) -> Event:
 def _gap(gap: Gap) -> Event:
     text = gap.text or f"{duration(gap.end - gap.start)} of events may be missing"
     span = {"start": repr(gap.start), "end": repr(gap.end)}
-    return Event.marker(EventSource.GAP, gap.end, gap.node_id, text, type="stream", action="gap", attributes=span)
+    return Event.marker(EventSource.GAP, gap.end, gap.node_id, text, type="stream", action=gap.action, attributes=span)

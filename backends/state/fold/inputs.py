@@ -160,6 +160,10 @@ class Gap(Struct, frozen=True):
     end: float
     node_id: str = ""
     text: str = ""
+    action: str = "gap"
+    """``overflow`` or ``started`` if the gap precedes dnet-tui's first connection: the engine's buffer was full, or
+    the engine started at ``end``.
+    """
 
 
 Input = (

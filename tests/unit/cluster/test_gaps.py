@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from backends.cluster_api import Cluster
-from backends.model import EventSource, LinkState
-from tests.unit.cluster.scripted import START, ManualClock, ScriptedEngine, populate, running, state
+from backends.model import EventSource, LinkState, Network
+from tests.unit.cluster.scripted import NODE, START, ManualClock, ScriptedEngine, populate, running, state
 
 
 @pytest.fixture
@@ -106,3 +106,25 @@ async def test_replayed_removals_get_their_original_time() -> None:
         engine.event("service", "remove", "s1", name="s1", scope="swarm")
         await engine.clock.advance(0.2)
         assert next(e for e in cluster.events.tail(50) if e.id == "s1" and e.action == "remove").time >= START
+
+
+@pytest.mark.parametrize(("count", "marks"), [(255, 0), (256, 1), (4000, 1)])
+async def test_a_full_buffer_begins_with_a_gap(engine: ScriptedEngine, count: int, marks: int) -> None:
+    for number in range(count):
+        engine.event("container", "exec_start", "c0", at=START - 420 + number / 10)
+    async with running(engine) as cluster:
+        await engine.clock.advance(3.0)
+        # Events that arrive later do not count.
+        for _ in range(10):
+            engine.event("container", "exec_start", "c0")
+        await engine.clock.advance(3.0)
+        assert gaps(cluster) == marks
+        assert ("keeps only its last 256" in cluster.events.tail(400)[0].text) == bool(marks)
+
+
+@pytest.mark.parametrize(("age", "marks"), [(600, 1), (86_400, 0)])
+async def test_an_engine_that_started_recently_begins_with_a_gap(engine: ScriptedEngine, age: int, marks: int) -> None:
+    engine.put(Network(id="b1", name="bridge", driver="bridge", node_id=NODE, created=START - age))
+    async with running(engine) as cluster:
+        await engine.clock.advance(8.0)
+        assert [e.time for e in cluster.events.tail(400) if e.action == "started"] == [START - age] * marks
