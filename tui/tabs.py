@@ -36,6 +36,7 @@ STARTABLE: tuple[tuple[str, str], ...] = (
     ("grid", "Grid"),
     ("top", "Top"),
     ("traffic", "Traffic"),
+    ("timeline", "Timeline"),
 )
 
 #: Views that only a swarm manager can list.

@@ -48,3 +48,9 @@ def _parse_css_once(monkeypatch: pytest.MonkeyPatch) -> None:
         return _PARSED_CSS[key]
 
     monkeypatch.setattr(Stylesheet, "_parse_rules", parse_once)
+
+
+@pytest.fixture(autouse=True)
+def _no_recap(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The Overview's past incidents would appear at an unknown point of a test. Their own tests shorten the delay."""
+    monkeypatch.setattr("tui.screens.pages.overview.RECAP_DELAY", 3600.0)

@@ -34,6 +34,7 @@ from tui.actions.ssh import SSH_ACTIONS
 from tui.actions.stacks import STACKS
 from tui.actions.storage import STORAGE
 from tui.actions.swarm import SWARM
+from tui.actions.timeline.keys import TIMELINE_ACTIONS
 from tui.actions.whole_stack import WHOLE_STACK
 
 #: All actions except the sort actions, which are generated from the tables.
@@ -53,6 +54,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *CHANGING,
     *CONTAINERS,
     *JOURNAL,
+    *TIMELINE_ACTIONS,
     *ALARMS,
     *NETWORKS,
     *STORAGE,

@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from tui.screens.copies import Copies, Copy
     from tui.screens.form.create_and_return import CreateAndReturn
     from tui.screens.pages.terminal import TerminalPage
+    from tui.screens.pages.timeline.reader import TimelineReader
 
 _log = logging.getLogger(__name__)
 
@@ -134,6 +135,12 @@ class Workspace:
         from tui.screens.change.flow import ChangeFlow
 
         return ChangeFlow(self, self.active_changes)
+
+    @cached_property
+    def timeline(self) -> TimelineReader:
+        from tui.screens.pages.timeline.reader import TimelineReader
+
+        return TimelineReader(self)
 
     @cached_property
     def node_reach(self) -> NodeReach | None:

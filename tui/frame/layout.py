@@ -125,10 +125,14 @@ def junctions(areas: Mapping[str, Area]) -> dict[int, str]:
     return {areas[name].y: joint for name, joint in (("rule", "┬"), ("events-rule", "┤")) if name in areas}
 
 
-def overview_areas(width: int, height: int, findings: int, shape: Layout, summary: int = 0) -> dict[str, Area]:
-    """Lays out the three panes of the Overview page: problems, swarm summary and events.
+def overview_areas(
+    width: int, height: int, findings: int, shape: Layout, summary: int = 0, recap: int = 0
+) -> dict[str, Area]:
+    """Lays out the panes of the Overview page: problems, swarm summary, past incidents and events.
 
-    ``findings`` is the preferred height of the problems pane, and ``summary`` that of the summary pane.
+    ``findings`` is the preferred height of the problems pane, ``summary`` that of the summary pane, and ``recap`` that
+    of the past incidents. Those arrive late, so they take their rows from the events and the end of the summary:
+    nothing above them moves.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}
@@ -139,12 +143,19 @@ def overview_areas(width: int, height: int, findings: int, shape: Layout, summar
     rows = max(findings, 3) + (1 if height >= 30 else 0)
     table = min(rows, max(3, room // 2))
     body = room - table
+    recap = _fit(min(recap, height // 7), body + max(0, events - 1) - 3)
+    if recap:
+        from_events = _fit(recap + 1, events - 1)
+        events, below, body = events - from_events, below - from_events, body - (recap + 1 - from_events)
     if events and 0 < summary < body:
         events, below, body = events + body - summary, below + body - summary, summary
     # The list has no column titles, so the rule covers its first row.
     areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, table + 1)}
     if body > 0:
         areas["body"] = Area(0, 1 + table, width, body)
+    if recap:
+        areas["recap-rule"] = Area(0, height - below - recap - 1, width, 1)
+        areas["recap"] = Area(0, height - below - recap, width, recap)
     if events:
         areas["events-rule"] = Area(0, height - below, width, 1)
         areas["events"] = Area(0, height - events, width, events)

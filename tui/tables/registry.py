@@ -18,6 +18,8 @@ _MODULES = {
     **{view: view for view in ("nodes", "services", "tasks", "containers", "stacks", "events", "rollouts", "rollout")},
     **{view: view for view in ("journal", "alarms", "files", "tree", "grid", "top", "disk", "sessions")},
     **dict.fromkeys(("volumes", "images", "configs", "secrets"), "storage"),
+    **dict.fromkeys(("timeline", "incident"), "timeline.incidents"),
+    "gaps": "timeline.gaps",
     **{view: f"stack.{view}" for view in ("revisions", "updates")},
     **{
         view: f"network.{view}"

@@ -75,6 +75,19 @@ def date_time(when: float) -> str:
     return f"{_WEEKDAYS[then.weekday()]} {then:%Y-%m-%d %H:%M:%S}"
 
 
+def day(when: float) -> str:
+    """Formats the local date as ``Nov 23``."""
+    then = _to_datetime(when, None)
+    return f"{_MONTHS[then.month - 1]} {then.day}"
+
+
+def moment(when: float, now: float, *, seconds: bool = True) -> str:
+    """Formats a local time as ``14:32:07``, after its date unless that is today's: ``Nov 23 14:32:07``."""
+    then = _to_datetime(when, None)
+    text = then.time().isoformat("seconds" if seconds else "minutes")
+    return text if then.date() == _to_datetime(now, None).date() else f"{day(when)} {text}"
+
+
 #: English regardless of locale, like the rest of the UI.
 _WEEKDAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")

@@ -146,7 +146,7 @@ def test_unknown_key_resolves_to_none() -> None:
         ("x", "volumes", Kind.VOLUME, "shell: only for nodes, services, tasks and containers"),
         ("y", "journal", None, "yaml: not for these rows"),
         ("S", "volumes", Kind.VOLUME, "S does not sort this list; press F1 to change the sort column"),
-        ("z", "services", Kind.SERVICE, "z does nothing here; ? lists the keys"),
+        ("%", "services", Kind.SERVICE, "% does nothing here; ? lists the keys"),
     ],
 )
 def test_unbound_key_has_a_hint(key: str, view: str, kind: Kind | None, expected: str) -> None:

@@ -1,8 +1,10 @@
-"""The overview page: problems that need attention, a summary of the swarm, and the latest events."""
+"""The overview page: problems that need attention, a summary of the swarm, past incidents and the latest events."""
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
 from textual.geometry import Region
@@ -22,17 +24,32 @@ from tui.tables.findings import FINDINGS
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rows import lines_needed
+from tui.widgets.rule import TitleRule
+
+if TYPE_CHECKING:
+    from tui.overview.recap import Recap
+    from tui.screens.pages.timeline.visit import VisitUi
 
 #: Seconds after which displayed network faults are checked again.
 _RECHECK_INTERVAL = 60.0
+#: Seconds after the first data until the past incidents are read, so that start-up is not delayed.
+RECAP_DELAY = 1.0
 
 
 class OverviewPage(ListPage):
     """Page with the problems found in the swarm, and a summary of the whole swarm below them."""
 
+    ui: VisitUi
+
     def __init__(self, location: Location) -> None:
         super().__init__(location, FINDINGS)
         self.body = LinesView(id="body", margin=0)
+        self.recap_rule = TitleRule(id="recap-rule")
+        self.recap_view = LinesView(id="recap")
+        self.recap_view.can_focus = False
+        self._recap: Recap | None = None
+        self._recap_started = False
+        self._acts["overview-timeline"] = self._open_timeline
         self._rows = 1
         self._summary_rows = 0
         self._health: object = None
@@ -44,6 +61,8 @@ class OverviewPage(ListPage):
         yield self.rule
         yield self.table
         yield self.body
+        yield self.recap_rule
+        yield self.recap_view
         yield self.events_rule
         yield self.strip
 
@@ -53,7 +72,12 @@ class OverviewPage(ListPage):
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        return regions_of(overview_areas(width, height, self._rows, self.pane_layout, self._summary_rows))
+        areas = overview_areas(width, height, self._rows, self.pane_layout, self._summary_rows, self._recap_rows)
+        return regions_of(areas)
+
+    @property
+    def _recap_rows(self) -> int:
+        return self._recap.rows if self._recap is not None else 0
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
@@ -116,7 +140,9 @@ class OverviewPage(ListPage):
         finding_rows = FINDINGS.rows(ctx.snapshot, self.location)
         rows = lines_needed(FINDINGS, finding_rows, ctx, self.size.width)
         # The body has its new size only after the next layout, and lines for its old size would overflow.
-        body = overview_areas(*self.size, rows, self.pane_layout).get("body")
+        areas = overview_areas(*self.size, rows, self.pane_layout, recap=self._recap_rows)
+        self._show_recap(ctx, areas["recap"].height if "recap" in areas else 0)
+        body = areas.get("body")
         width, height = (body.width, body.height) if body else (0, 0)
         lines: tuple[Line, ...] = ()
         if ctx.snapshot.manager_problem and ctx.snapshot.is_manager:
@@ -129,6 +155,42 @@ class OverviewPage(ListPage):
         if not lines and ctx.snapshot.link.state is LinkState.CONNECTING:
             lines = ((), (("  ", ""), *states.connecting(ctx, self.ui.session)))
         self.body.show(lines, stale=self.stale)
+
+    def _show_recap(self, ctx: RenderContext, height: int) -> None:
+        """Draws the past incidents. The first call with data starts reading them."""
+        session = self.ui.session
+        if self._recap is not None:
+            self.recap_rule.show(
+                self._recap.title(ctx.now), self._recap.counts(height, self.ui.keymap.key("overview.timeline"))
+            )
+            self.recap_view.show(self._recap.lines(ctx.now, self.size.width - 3, height))
+        elif not self._recap_started and self.is_listed(ctx) and session.replay is None:
+            self._recap_started = True
+            self.ui.start_task(self._read_recap(), "past incidents")
+
+    async def _read_recap(self) -> None:
+        await asyncio.sleep(RECAP_DELAY)
+        from tui.screens.pages.timeline.visit import follow_visit
+
+        await follow_visit(self.ui, self._set_recap, lambda: self.display and self.ui.on_screen)
+
+    def _set_recap(self, recap: Recap) -> None:
+        self._recap = recap
+        if self.is_attached:
+            self.relayout()
+            self._show_body()
+
+    def _open_timeline(self) -> None:
+        self.ui.go(Location("timeline", argument=f"{self._recap.timeline.since:.3f}" if self._recap else ""))
+
+    def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
+        if message.view is self.recap_view:
+            self._open_timeline()
+
+    def on_title_rule_clicked(self, message: TitleRule.Clicked) -> None:
+        if message.rule is self.recap_rule:
+            message.stop().prevent_default()
+            self._open_timeline()
 
     def on_resize(self) -> None:
         """Redraws the swarm summary to fit the page's new size.

@@ -1,0 +1,179 @@
+"""The timeline in the app, on a night that the test supplies, and the past incidents on the Overview."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from backends.errors import Unreachable
+from backends.model import Event, EventSource, Key, Kind
+from backends.timeline.incident import Lane, Timeline
+from tests.tui.stage import cluster_of, make_app, screen_text
+from tests.tui.test_app_start import shows, until
+from tests.unit.details.timeline_world import DEPLOY, HOUR, NIGHT, NOW, REBOOT, WORKER
+from tui.app.app import Appearance
+from tui.app.workspace import Workspace
+
+
+@dataclass
+class ScriptedHistory:
+    timeline: Timeline = NIGHT
+    responded: asyncio.Event | None = None
+    """If given, the nodes respond once it is set."""
+    failure: Exception | None = None
+    reads: list[tuple[float, bool]] = field(default_factory=list)
+    replays: list[tuple[float, Key | None]] = field(default_factory=list)
+
+    async def read(self, _: object, since: float, until: float, **options: Any) -> AsyncIterator[Timeline]:
+        self.reads.append((since, options["node_logs"]))
+        if self.failure is not None:
+            raise self.failure
+        timeline = replace(self.timeline, since=since, until=until)
+        if self.responded is not None:
+            yield replace(timeline, incidents=(DEPLOY,), pending=("worker-1",))
+            await self.responded.wait()
+        yield timeline
+
+
+@pytest.fixture
+def history(monkeypatch: pytest.MonkeyPatch) -> ScriptedHistory:
+    scripted = ScriptedHistory()
+    monkeypatch.setattr("backends.timeline.reading.read_timeline", scripted.read)
+    monkeypatch.setattr(Workspace, "replay_at", lambda _, at, key=None: scripted.replays.append((at, key)))
+    return scripted
+
+
+async def test_it_fills_in_and_enter_leads_to_the_evidence_and_the_replay(history: ScriptedHistory) -> None:
+    history.responded = asyncio.Event()
+    app = make_app(view="timeline")
+    async with app.run_test(size=(80, 24)) as pilot:
+        # WHEN a node has yet to respond THEN the rest is shown
+        await until(pilot, shows(app, "reading worker-1"))
+        assert "shop_web was deployed" in screen_text(app)
+        history.responded.set()
+        await until(pilot, shows(app, "worker-1 rebooted"))
+
+        # WHEN an incident is opened THEN each line of its evidence can be replayed
+        await pilot.press("G", "enter")
+        await until(pilot, shows(app, "Kernel panic"))
+        for text in ("the kernel panicked", "7 tasks moved", "same time  shop_web was deployed"):
+            assert text in screen_text(app)
+        await pilot.press("down", "enter")
+        assert history.replays.pop() == (REBOOT.start + 14, WORKER)
+
+        # WHEN the user returns and moves along the lane THEN enter replays the time under the cursor
+        await pilot.press("escape")
+        await until(pilot, shows(app, "Incidents"))
+        await pilot.press("right", "left", "enter")
+        assert history.replays.pop() == (REBOOT.start, WORKER)
+        assert history.reads == [(NOW - 12 * HOUR, True)]
+
+
+async def test_a_gap_says_why_on_its_lane_and_in_a_list(history: ScriptedHistory) -> None:
+    app = make_app(view="timeline", look=Appearance(ascii=True))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "Gaps in events and node logs"))
+        assert screen_text(app).isascii()
+        await pilot.press("tab", "G", "up")
+        await until(pilot, shows(app, "SSH has no key for worker-2."))
+        assert "Start the Swarm link." in screen_text(app)
+        await pilot.press("u")
+        await until(pilot, shows(app, "hint    Record."))
+
+
+async def test_zooming_out_reads_further_back_up_to_a_week(history: ScriptedHistory) -> None:
+    app = make_app(view="timeline")
+    async with app.run_test(size=(160, 48)) as pilot:
+        await until(pilot, shows(app, "worker-1 rebooted"))
+        await pilot.press("z", "z", "left_parenthesis", "right_parenthesis")
+        assert len(history.reads) == 1
+        await pilot.press(*"Z" * 6)
+        await until(pilot, shows(app, "at most 7 d"))
+        await until(pilot, lambda: history.reads[-1][0] == NOW - 168 * HOUR)
+        assert "last 7 d" in screen_text(app)
+
+
+async def test_a_name_selects_lanes_and_incidents_among_hundreds(history: ScriptedHistory) -> None:
+    many = tuple(Lane(key=Key(Kind.SERVICE, f"s{number}"), name=f"app{number:03}") for number in range(550))
+    history.timeline = replace(NIGHT, lanes=(*many, *NIGHT.lanes))
+    app = make_app()
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "Services"))
+        await pilot.press("colon", *"timeline shop_db --since 7h", "enter")
+        await until(pilot, shows(app, "1 of 3 since"))
+        assert history.reads == [(NOW - 7 * HOUR, True)]
+        assert "3 lanes" in screen_text(app)
+        await pilot.press("slash", *"app54", "enter")
+        await until(pilot, shows(app, "10 lanes"))
+        await pilot.press("escape", "tab", "G")
+        await until(pilot, shows(app, "lane 557 of 557"))
+        assert "▌ idle" in screen_text(app)
+
+
+async def test_it_stays_current_and_reports_a_failed_reading(
+    history: ScriptedHistory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tui.screens.pages.timeline.reader.MIN_INTERVAL", 0.0)
+    app = make_app(view="timeline")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "worker-1 rebooted"))
+        history.timeline = replace(NIGHT, incidents=(*NIGHT.incidents, replace(DEPLOY, id="new", title="brand new")))
+        cluster_of(app).emit(Event(time=NOW, type="service", action="update", id="s"))
+        await until(pilot, shows(app, "brand new"))
+        history.failure = Unreachable("The manager is gone.")
+        await pilot.press("r")
+        await until(pilot, shows(app, "could not be read: The manager is gone."))
+        assert "brand new" in screen_text(app)
+
+
+@pytest.mark.usefixtures("history")
+async def test_every_key_works_at_every_size() -> None:
+    app = make_app(view="timeline")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "worker-1 rebooted"))
+        for size in ((20, 5), (60, 14), (200, 60)):
+            await pilot.resize_terminal(*size)
+            await pilot.press("left", "left_parenthesis", "tab", "v", "tab", "z", "v", "Z", "v", "f2", "f2")
+        await until(pilot, shows(app, "worker-1 rebooted"))
+        assert not app.main.toast.display
+
+
+async def test_the_overview_reports_since_the_last_visit(
+    history: ScriptedHistory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tui.screens.pages.overview.RECAP_DELAY", 0.0)
+    journal = tmp_path / "journal.jsonl"
+    # GIVEN a first run, which covers 12 hours and contacts no node
+    app = make_app(view="overview", journal=journal, clock=lambda: NOW - 7 * HOUR)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "Last 12 h"))
+        await until(pilot, lambda: bool(list(tmp_path.glob("visits/*.json"))))
+    (stored,) = tmp_path.glob("visits/*.json")
+    assert json.loads(stored.read_text())["at"] == NOW - 7 * HOUR
+    assert history.reads == [(NOW - 19 * HOUR, False)]
+
+    # WHEN the user returns THEN the Overview and its key cover the time since
+    app = make_app(view="overview", journal=journal)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "Since you last looked"))
+        assert "worker-1 rebooted" in screen_text(app)
+        await pilot.press("h")
+        await until(pilot, shows(app, "last 7 h"))
+        await until(pilot, lambda: history.reads[1:] == [(NOW - 7 * HOUR, False), (NOW - 7 * HOUR, True)])
+
+
+async def test_filtered_events_still_say_what_is_missing() -> None:
+    app = make_app(view="events")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, ": not connected"))
+        assert "incomplete" not in screen_text(app)
+        await pilot.press("slash", *"type=container", "enter")
+        cluster_of(app).emit(Event.marker(EventSource.GAP, NOW - 420, "", "earlier events are lost"))
+        await until(pilot, shows(app, "are incomplete; :timeline"))

@@ -1,0 +1,1 @@
+"""The commands and keys of the timeline."""

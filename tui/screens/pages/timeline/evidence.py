@@ -1,0 +1,119 @@
+"""The page of one incident: its cause and effects, and the list of its evidence."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from textual.geometry import Region
+
+from tui.frame import titles
+from tui.frame.layout import Layout
+from tui.locations import Location
+from tui.render import RenderContext
+from tui.screens.pages.list import ListPage
+from tui.screens.pages.timeline.reader import TimelineUi
+from tui.screens.saving import save_text
+from tui.tables.timeline.incidents import EvidenceRow, IncidentRow, describe_incident, evidence_table, incident_rows
+from tui.text import hints
+from tui.text.ago import plural, stamp
+from tui.text.clean import clean
+from tui.text.span import Line, joined
+from tui.text.symbols import sym
+
+
+class IncidentPage(ListPage):
+    """``location.argument`` is the incident's ID. The description takes the place of the detail pane."""
+
+    ui: TimelineUi
+
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, evidence_table(lambda: self._row))
+        self._row: IncidentRow | None = None
+        self._acts |= {"copy-command": self._copy}
+
+    @property
+    def has_events(self) -> bool:
+        return False
+
+    @property
+    def has_detail(self) -> bool:
+        return True
+
+    @property
+    def idle_actions(self) -> frozenset[str]:
+        return frozenset({"list.faults"})
+
+    def regions(self, width: int, height: int) -> dict[str, Region]:
+        top = max(1, min(len(self.detail.lines), (height - 2) // 2))
+        return {
+            "detail-rule": Region(0, 0, width, 1),
+            "detail": Region(1, 1, width - 1, top),
+            "rule": Region(0, top + 1, width, 1),
+            "list": Region(0, top + 2, width, max(0, height - top - 2)),
+        }
+
+    def adapt(self, shape: Layout) -> None:
+        super().adapt(Layout())
+
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        if location.argument != self.location.argument:
+            self._row = self.ctx = None  # starts a new table
+        self.location = location
+        self._find_incident()
+        super().open(location, ctx)
+        self.ui.timeline.follow(self._on_reading)
+
+    def close(self) -> None:
+        self.ui.timeline.unfollow(self._on_reading)
+
+    def _find_incident(self) -> None:
+        """Keeps the incident as it was if the cluster has forgotten it since."""
+        rows = incident_rows(self.ui.timeline.timeline)
+        self._row = next((row for row in rows if row.incident.id == self.location.argument), self._row)
+
+    def _on_reading(self) -> None:
+        self._find_incident()
+        self.reload_rows()
+
+    def show_detail(self) -> None:
+        if self.ctx is not None:
+            before = len(self.detail.lines)
+            self.detail.show(describe_incident(self._row, self.ctx, self.size.width - 4).lines)
+            if len(self.detail.lines) != before:
+                self.relayout()
+
+    def show_rules(self) -> None:
+        super().show_rules()
+        self.rule.show((("Evidence", ""), *titles.filter_part(self.location.filter, self.edit)))
+        is_cut = len(self.detail.lines) > self.regions(*self.size)["detail"].height
+        self.detail_rule.show(
+            (("Timeline", "muted"), (f" {sym('step')} ", "line"), ("incident", "")),
+            hints.keys((self.ui.keymap.key("pane.next"), "scroll")) if is_cut and not self.on_detail else (),
+        )
+
+    def title_counts(self, ctx: RenderContext) -> Line:
+        shown, total = self.row_counts
+        return ((("" if shown == total else f"{shown:,} of ") + plural(total, "observation"), ""),)
+
+    def _activate(self) -> None:
+        row: EvidenceRow | None = self.one_row()
+        if row is not None and self._row is not None:
+            self.ui.replay_at(row.observation.at, next(iter(self._row.incident.lanes), None))
+
+    def _report(self, ctx: RenderContext) -> str:
+        """Returns the description and the listed evidence as text."""
+        observations = (row.observation for row in self.table.rows_shown)
+        evidence = [
+            (("  ".join(filter(None, (stamp(seen.at), seen.source, seen.node, clean(seen.text)))), ""),)
+            for seen in observations
+        ]
+        return joined((*describe_incident(self._row, ctx, 100).lines, (), *evidence)) + "\n"
+
+    def _copy(self) -> None:
+        if self.ctx is not None:
+            self.ui.copy(self._report(self.ctx), "the incident")
+
+    def _save(self, arguments: Sequence[str]) -> None:
+        if self.ctx is not None:
+            message, bad = save_text(self._report(self.ctx), "incident.txt", arguments, self.ctx.now)
+            self.ui.show_message(message, bad=bad)

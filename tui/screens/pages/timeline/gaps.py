@@ -1,0 +1,30 @@
+"""The page that lists the gaps of the timeline."""
+
+from __future__ import annotations
+
+from tui.locations import Location
+from tui.render import RenderContext
+from tui.screens.pages.list import ListPage
+from tui.screens.pages.timeline.reader import TimelineUi
+from tui.tables.timeline.gaps import gaps_table
+
+
+class GapsPage(ListPage):
+    ui: TimelineUi
+
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, gaps_table(lambda: self.ui.timeline.timeline))
+
+    @property
+    def has_events(self) -> bool:
+        return False
+
+    def is_listed(self, ctx: RenderContext) -> bool:
+        return self.ui.timeline.timeline is not None or not self.ui.timeline.is_reading
+
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        self.ui.timeline.follow(self.reload_rows)
+        super().open(location, ctx)
+
+    def close(self) -> None:
+        self.ui.timeline.unfollow(self.reload_rows)

@@ -1,0 +1,447 @@
+"""The ``:timeline`` page: a lane for each node and service on a time axis, and the list of incidents below."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+from textual.app import ComposeResult
+from textual.geometry import Region
+from textual.widget import Widget
+
+from backends.api import Interest
+from backends.model import Key, Kind
+from backends.state.time_input import parse_time
+from backends.state.wording import listing
+from backends.timeline.incident import Incident, IncidentKind, Lane, Timeline
+from tui.bridge import Frame
+from tui.details.machines.access import blocked_nodes
+from tui.details.sheet import spaced
+from tui.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN, SPANS, TimeWindow
+from tui.details.timeline.lanes import CLUSTER, LaneChart, LaneHistory, lane_histories, legend, longest_name
+from tui.frame import titles
+from tui.frame.layout import Layout, junctions, list_areas
+from tui.locations import Location
+from tui.render import RenderContext
+from tui.screens.pages.list import ListPage
+from tui.screens.pages.timeline.reader import TimelineUi
+from tui.screens.panes import regions_of
+from tui.tables.interest import ALWAYS
+from tui.tables.timeline.incidents import IncidentRow, incident_rows, incidents_table
+from tui.text import hints
+from tui.text.ago import duration, moment, plural
+from tui.text.fit import cut_line, line_width, wrapped
+from tui.text.line_edit import LineEdit
+from tui.text.span import Line
+from tui.text.symbols import bullet
+from tui.widgets.lanes import LaneView
+from tui.widgets.rule import TitleRule
+from tui.widgets.scrolling import MOVES, lines_for_step
+
+#: Minimum number of rows below the lanes for which a narrow screen always shows the detail pane.
+_TALL = 20
+_TOO_EARLY = "the timeline reaches back one week"
+
+
+class TimelinePage(ListPage):
+    """The time cursor follows the selected incident, until the user moves it on the lanes."""
+
+    ui: TimelineUi
+
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, incidents_table(lambda: self._rows, self._notes, self._empty_text))
+        self.lanes_rule = TitleRule(id="lanes-rule")
+        self.lanes = LaneView(id="lanes")
+        self._timeline: Timeline | None = None
+        self._rows: Sequence[IncidentRow] = ()
+        self._histories: Sequence[LaneHistory] = ()
+        self._name_width = 0
+        self._window = TimeWindow(0, DEFAULT_SPAN)
+        self._latest = self._at = 0.0
+        """The end of the last reading, and the time under the cursor."""
+        self._lane: Key | None = None
+        self._followed: Key | None = None
+        """The incident to which the time cursor last moved."""
+        self._describes_lane = False
+        """Whether the detail pane is about the cursor on the lanes, because they had the focus after the list."""
+        self._opened_with: str | None = None
+        self._acts |= {
+            "timeline-replay": self._replay,
+            "timeline-zoom-in": partial(self._zoom, -1),
+            "timeline-zoom-out": partial(self._zoom, 1),
+            "timeline-earlier": partial(self._pan, -1),
+            "timeline-later": partial(self._pan, 1),
+            "timeline-read": lambda: self._read_from(self.ui.timeline.since),
+            "timeline-gaps": self._open_gaps,
+            "next-pane": partial(self._cycle_panes, 1),
+            "previous-pane": partial(self._cycle_panes, -1),
+        }
+
+    def compose(self) -> ComposeResult:
+        yield from super().compose()
+        yield self.lanes_rule
+        yield self.lanes
+
+    # Layout
+
+    @property
+    def has_events(self) -> bool:
+        return False
+
+    @property
+    def _on_lanes(self) -> bool:
+        return self.screen.focused is self.lanes
+
+    @property
+    def has_detail(self) -> bool:
+        return super().has_detail and "detail" in self.regions(*self.size)
+
+    def regions(self, width: int, height: int) -> dict[str, Region]:
+        shape = self.pane_layout
+        fixed = 1 + LaneView.BAR_TOP + len(legend(width - 4, False))
+        top = min(fixed + max(1, len(self._histories)), max(fixed + 1, (height + 1) // 2))
+        if shape.only_detail or height - top < 3:
+            top = 0
+        elif shape.detail_height and self.ui.detail_size == "normal" and height - top < _TALL:
+            # The incidents need the room, unless the user is asking what a cell means.
+            shape = Layout(detail_height=min(shape.detail_height, 5) if self._describes_lane else 0)
+        areas = list_areas(width, height - top, shape, 0)
+        if "line" in areas:
+            self.line.show(junctions(areas))
+        regions = {name: region.translate((0, top)) for name, region in regions_of(areas).items()}
+        if top:
+            regions |= {"lanes-rule": Region(0, 0, width, 1), "lanes": Region(0, 1, width, top - 1)}
+        return regions
+
+    # Called by the screen
+
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        """``location.argument`` is the start of the period as the user types it, or empty for the default."""
+        reader, since = self.ui.timeline, None
+        if location.since is None or location.argument != self._opened_with:
+            self._opened_with = location.argument
+            self._reset_window(location.argument)
+            since = self._window.start
+        super().open(location, ctx)
+        reader.follow(self._on_reading, since)
+        self._on_reading()
+
+    def _reset_window(self, start: str) -> None:
+        session, now = self.ui.session, self.ui.timeline.now
+        if start:
+            since = parse_time(start, now)
+            if since < now - MAX_SPAN:
+                self.ui.hint(_TOO_EARLY)
+        else:
+            since = now - DEFAULT_SPAN
+            if session.replay is not None:
+                since = max(min(since, session.clock() - DEFAULT_SPAN / 2), session.replay.spans[0][0])
+        self._window = TimeWindow(min(since, now - SPANS[0]), now).within(now)
+        self._latest, self._at, self._followed = now, session.clock(), None
+
+    def close(self) -> None:
+        self.ui.timeline.unfollow(self._on_reading)
+
+    def frame(self, frame: Frame) -> None:
+        super().frame(frame)
+        if frame.changes is None or frame.changes.links:
+            self._show_lanes()
+            self.ui.redraw_footer()
+
+    def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
+        super().set_filter(text, edit)
+        self._select_lanes()
+        self.reload_rows()
+
+    # Queried by the screen
+
+    @property
+    def pane(self) -> str:
+        return "lanes" if self._on_lanes else super().pane
+
+    @property
+    def current_location(self) -> Location:
+        """``since`` tells ``open`` that the user is coming back, so that the period stays as it was."""
+        return replace(super().current_location, since=("", self._window.span, None))
+
+    @property
+    def interest(self) -> Interest:
+        return Interest(ALWAYS | {Kind.ENGINE})
+
+    @property
+    def idle_actions(self) -> frozenset[str]:
+        idle = {"list.faults", "save"}
+        if self.table.cursor_row is None:
+            idle.add("timeline.open")
+        return frozenset(idle)
+
+    def is_listed(self, ctx: RenderContext) -> bool:
+        return self._timeline is not None or not self.ui.timeline.is_reading
+
+    # The timeline
+
+    def _read_from(self, since: float) -> None:
+        self.ui.timeline.follow(self._on_reading, since)
+        self.show_rules()
+
+    def _on_reading(self) -> None:
+        timeline = self.ui.timeline.timeline
+        if timeline is not self._timeline:
+            self._timeline, self._rows = timeline, incident_rows(timeline)
+        if timeline is not None and timeline.until > self._latest:
+            if self._window.end >= self._latest - 1:
+                # The window follows the present, but grows rather than leave the cursor behind.
+                start = min(self._window.start + timeline.until - self._latest, self._at)
+                self._window = TimeWindow(start, timeline.until).within(timeline.until)
+            self._latest = timeline.until
+        if self.ctx is not None:
+            self.table.update(self.ctx)
+            self._select_lanes()
+            self.show_all()
+            self.ui.redraw_footer()
+
+    def _select_lanes(self) -> None:
+        """Shows the lanes of the listed incidents, and those whose name passes the filter."""
+        ctx, row_filter, faults = self.ctx, self._filter, self.location.faults
+
+        def keeps(lane: Lane) -> bool:
+            if faults or not row_filter or ctx is None:
+                return not faults
+            blank = Incident(id="", kind=IncidentKind.CHANGE, severity="off", start=0, title="")
+            return row_filter.predicate(IncidentRow(blank, (lane.name,)), ctx) and not (
+                row_filter.predicate(IncidentRow(blank), ctx) and "!" not in self.location.filter
+            )
+
+        before = len(self._histories)
+        incidents = (row.incident for row in self.table.rows_shown)
+        self._histories = lane_histories(self._timeline, incidents, keeps) if self._timeline else ()
+        self._name_width = longest_name(self._histories)
+        if len(self._histories) != before:
+            self.relayout()
+
+    @property
+    def _chart(self) -> LaneChart | None:
+        if self.ctx is None:
+            return None
+        return LaneChart(
+            timeline=self._timeline or Timeline(since=self._latest, until=self._latest),
+            lanes=self._histories,
+            window=self._window,
+            at=self._at,
+            width=self.size.width,
+            name_width=self._name_width,
+            ctx=self.ctx,
+        )
+
+    @property
+    def _lane_index(self) -> int:
+        return next((index for index, history in enumerate(self._histories) if history.lane.key == self._lane), 0)
+
+    @property
+    def _history(self) -> LaneHistory | None:
+        return self._histories[self._lane_index] if self._histories else None
+
+    # Drawing
+
+    def _show_lanes(self) -> None:
+        if chart := self._chart:
+            # The worst lanes stay in view until the user moves a cursor.
+            self.lanes.show(chart, self._lane_index, reveal=self._describes_lane or self.table.left_key is not None)
+
+    def show_detail(self) -> None:
+        row: IncidentRow | None = self.table.cursor_row
+        if row is not None and row.key != self._followed and not self._describes_lane:
+            self._followed, self._lane = row.key, (row.incident.lanes or (CLUSTER,))[0]
+            self._at = max(row.incident.start, self.ui.timeline.since)
+            if not self._window.overlaps(self._at, self._at):
+                self._show_period(self._window.shifted(self._at - self._window.end + self._window.span / 2))
+        self._show_lanes()
+        chart, history = self._chart, self._history
+        if self._describes_lane and chart is not None and history is not None:
+            self.shown, self.shown_key = chart.detail(history, self.detail.text_width), None
+            self.detail.show(self.shown.lines if self.detail.text_width else (), keep=self.on_detail)
+        else:
+            super().show_detail()
+
+    def show_rules(self) -> None:
+        super().show_rules()
+        if self.ctx is None:
+            return
+        on_lanes, has_lanes = self._on_lanes, "lanes" in self.regions(*self.size)
+        filtered = titles.filter_part(self.location.filter, self.edit)
+        self.rule.show(
+            (("Incidents", ""), *(() if has_lanes else filtered)), active=not on_lanes and not self.on_detail
+        )
+        self.lanes_rule.show((("Timeline", ""), *filtered), self._status(), active=on_lanes, warn=self.stale)
+
+    def _detail_keys(self) -> Line:
+        return ()
+
+    def _status(self) -> Line:
+        timeline, activity = self._timeline, ""
+        if timeline is not None and timeline.pending:
+            names = timeline.pending
+            activity = f"reading {names[0] if len(names) == 1 else plural(len(names), 'node')}"
+        elif self.ui.timeline.is_reading:
+            activity = "reading"
+        count = len(self._histories)
+        lanes = f"lane {self._lane_index + 1:,} of {count:,}" if self._on_lanes and count else plural(count, "lane")
+        span = duration(round(self._window.span / 60) * 60)
+        is_current = self._window.end >= self._latest - 1 and self.ui.session.replay is None
+        progress: Line = (bullet("changing"), (activity, "chg")) if activity else ()
+        key = self.ui.keymap.key
+        keys = hints.keys((f"{key('move.left')} {key('move.right')}".strip(), "time"))
+        return spaced(progress or keys, lanes if timeline else "", f"last {span}" if is_current else span)
+
+    def title_counts(self, ctx: RenderContext) -> Line:
+        if self._timeline is None:
+            return ()
+        shown, total = self.row_counts
+        count = f"{shown:,} of {total:,}" if shown != total else f"{total:,}"
+        faults: Line = (("faults only", "accent"),) if self.location.faults else ()
+        return spaced(faults, f"{count} since {moment(self._timeline.since, ctx.now, seconds=False)}")
+
+    def _notes(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        """Returns the rows below the incidents that say what is missing from them."""
+        if self._describes_lane and self.pane_layout.detail_height:
+            return ()  # the detail pane says it, and has taken the room
+        timeline, key = self._timeline, self.ui.keymap.key
+        rows = wrapped(self.ui.timeline.problem, cells, "warn", limit=2)
+        if timeline is not None and timeline.gaps:
+            text = f"Gaps in {listing(list(dict.fromkeys(gap.source for gap in timeline.gaps)), 6)}"
+            keys = hints.keys((key("timeline.gaps"), "reasons"))
+            if blocked := sorted(map(ctx.snapshot.node_name, blocked_nodes(ctx))):
+                nodes = listing(blocked) if len(blocked) < 3 else plural(len(blocked), "node")
+                text = f"Gaps; SSH does not reach {nodes}"
+                keys = spaced(keys, hints.keys((key("timeline.link") or ":link", "reach nodes")), gap=2)
+            rows.append(
+                spaced(cut_line((bullet("unknown"), (text, "muted")), cells - line_width(keys) - 2), keys, gap=2)
+            )
+        return rows
+
+    def _empty_text(self, ctx: RenderContext) -> tuple[str, str] | None:
+        timeline = self._timeline
+        if timeline is None:
+            return "The timeline could not be read.", ""
+        zoom = self.ui.keymap.key("timeline.zoom-out")
+        further = f"{zoom} zooms out and reads further back." if zoom else ""
+        if timeline.pending:
+            return "No incidents so far.", "Nodes are still being read."
+        return ("No incidents in what is known.", further) if timeline.gaps else ("No incidents.", further)
+
+    # Keys
+
+    def act(self, name: str, arguments: Sequence[str]) -> bool:
+        step = MOVES.get(name)
+        if step in ("left", "right"):
+            self._move_time(-1 if step == "left" else 1)
+        elif step is not None and self._on_lanes:
+            count = len(self._histories)
+            by = {"home": -count, "end": count}.get(step) or lines_for_step(step, self.lanes.page_size) or 0
+            self._select(self._lane_index + by, None)
+        else:
+            return super().act(name, arguments)
+        return True
+
+    def _select(self, lane: int | None, cell: int | None) -> None:
+        """Moves the cursor on the lanes. ``None`` keeps the current lane or time."""
+        if lane is not None and self._histories:
+            self._lane = self._histories[max(0, min(lane, len(self._histories) - 1))].lane.key
+        if chart := self._chart:
+            self._at = chart.time_in(chart.cursor if cell is None else cell, self._history)
+        for incident in self._history.incidents if self._history else ():
+            if incident.start == self._at:
+                self._followed = IncidentRow(incident).key
+                self.table.move_to(self._followed)
+        self.show_detail()
+        self.show_rules()
+
+    def _focus(self, pane: Widget) -> None:
+        """Unlike ``Widget.focus``, takes effect before the next key."""
+        self.screen.set_focus(pane)
+        self._note_focus()
+
+    def _note_focus(self) -> None:
+        self._describes_lane = self._on_lanes or (self._describes_lane and self.on_detail)
+
+    def _move_time(self, step: int) -> None:
+        chart = self._chart
+        if chart is None or "lanes" not in self.regions(*self.size):
+            self.ui.hint("the window is too small for the lanes")
+            return
+        self._focus(self.lanes)
+        if 0 <= chart.cursor + step < chart.cells:
+            self._select(None, chart.cursor + step)
+        elif self._shift(step * self._window.span / chart.cells):
+            self._select(None, chart.cursor)
+
+    def _pan(self, step: int) -> None:
+        before = self._window
+        if self._shift(step * before.span / 2):
+            self._at += self._window.start - before.start
+            self._focus(self.lanes)
+            self._select(None, None)
+
+    def _shift(self, seconds: float) -> bool:
+        before = self._window
+        self._show_period(before.shifted(seconds))
+        if abs(self._window.start - before.start) > 1e-3:
+            return True
+        self.ui.hint(_TOO_EARLY if seconds < 0 else "the timeline ends here")
+        return False
+
+    def _zoom(self, step: int) -> None:
+        window = self._window.zoomed(step, self._at)
+        if window == self._window:
+            self.ui.hint(f"the timeline shows at {'most' if step > 0 else 'least'} {duration(SPANS[-(step > 0)])}")
+        self._show_period(window)
+        self.show_detail()
+        self.show_rules()
+
+    def _show_period(self, window: TimeWindow) -> None:
+        """Moves the window, and reads further back if it needs that: at least twice as far, to read seldom."""
+        self._window, since = window.within(self._latest), self.ui.timeline.since
+        if self._window.start < since - 1:
+            self._read_from(max(min(self._window.start, 2 * since - self._latest), self._latest - MAX_SPAN))
+
+    def _cycle_panes(self, step: int) -> None:
+        regions = self.regions(*self.size)
+        panes = [pane for pane in (self.table, self.lanes, self.detail) if pane.id in regions]
+        current = next((index for index, pane in enumerate(panes) if pane is self.screen.focused), 0)
+        self._focus(panes[(current + step) % len(panes)])
+
+    def _activate(self) -> None:
+        if (row := self.one_row()) is not None:
+            self.ui.go(Location("incident", argument=row.incident.id))
+
+    def _replay(self) -> None:
+        history = self._history
+        self.ui.replay_at(self._at, history.lane.key if history and history.lane.key != CLUSTER else None)
+
+    def _open_gaps(self) -> None:
+        self.ui.go(Location("gaps"))
+
+    # Widget messages
+
+    def on_descendant_focus(self) -> None:
+        self._note_focus()
+        self.relayout()
+        self.show_detail()
+
+    def on_lane_view_resized(self, message: LaneView.Resized) -> None:
+        message.stop()
+        self.show_detail()
+
+    def on_lane_view_clicked(self, message: LaneView.Clicked) -> None:
+        message.stop()
+        self._focus(self.lanes)
+        self._select(message.lane, message.cell)
+        if message.twice and message.cell is not None:
+            self._replay()
+
+    def on_title_rule_clicked(self, message: TitleRule.Clicked) -> None:
+        if message.rule is self.lanes_rule:
+            message.stop()
+            message.prevent_default()
+            self._focus(self.lanes)

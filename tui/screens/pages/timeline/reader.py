@@ -1,0 +1,160 @@
+"""Reads a cluster's timeline in the background, and keeps it current while a page shows it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import aclosing
+from typing import Protocol
+
+from msgspec.structs import replace
+
+from backends.errors import BackendError
+from backends.model import Key, Kind, LinkState
+from backends.timeline.incident import Timeline
+from tui.details.events import newest
+from tui.frame import states
+from tui.screens.protocol import PageUi
+from tui.screens.tasks import TaskSlot, wait_until
+
+#: Seconds between readings while the cluster changes, and while it does not. A reading runs commands on the nodes.
+MIN_INTERVAL, MAX_INTERVAL = 5.0, 60.0
+#: Maximum share of the time that is spent reading.
+_TIME_SHARE = 0.1
+
+
+class TimelineUi(PageUi, Protocol):
+    @property
+    def timeline(self) -> TimelineReader: ...
+
+    @property
+    def on_screen(self) -> bool: ...
+
+    def replay_at(self, at: float, key: Key | None = None) -> None: ...
+
+
+async def until_loaded(ui: PageUi) -> None:
+    cluster, kinds = ui.cluster, frozenset({Kind.NODE, Kind.SERVICE})
+    await wait_until(
+        cluster, lambda: cluster.snapshot.engine is not None and not states.is_loading(cluster.snapshot, kinds), None
+    )
+
+
+async def readings(
+    ui: PageUi, since: float, until: float, *, node_logs: bool, on_problem: Callable[[str], object]
+) -> AsyncIterator[Timeline]:
+    """Yields ever more complete timelines. If the recording cannot be opened, reports that and does without it."""
+    from backends.timeline.reading import read_timeline
+
+    recording = None
+    try:
+        recording = await asyncio.to_thread(ui.session.open_recording)
+    except BackendError as error:
+        on_problem(f"{error} {error.hint}".strip())
+    reading = read_timeline(
+        ui.cluster, since, until, journal=ui.session.journal, recording=recording, node_logs=node_logs
+    )
+    try:
+        async with aclosing(reading):
+            async for timeline in reading:
+                yield timeline
+    finally:
+        if recording is not None:
+            recording.close()
+
+
+def with_earlier(partial: Timeline, earlier: Timeline) -> Timeline:
+    """Completes a reading that still waits for nodes with an earlier one, so that no incident vanishes meanwhile."""
+    known = {incident.id: incident for incident in earlier.incidents if incident.start >= partial.since}
+    for incident in partial.incidents:
+        if not earlier.since <= incident.start <= earlier.until or incident.started_earlier:
+            known.setdefault(incident.id, incident)
+    incidents = tuple(sorted(known.values(), key=lambda incident: incident.start))
+    if partial.since == earlier.since:
+        return replace(earlier, incidents=incidents)
+    lanes = {lane.key: lane for lane in (*earlier.lanes, *partial.lanes)}
+    return replace(partial, incidents=incidents, lanes=tuple(lanes.values()))
+
+
+class TimelineReader:
+    """Holds a workspace's timeline, which the timeline page shares with the pages that it opens."""
+
+    def __init__(self, ui: TimelineUi) -> None:
+        self._ui = ui
+        self.timeline: Timeline | None = None
+        self.since = 0.0
+        """The start of the period that is being read."""
+        self.problem = ""
+        """Why the last reading failed, or lacks the recording."""
+        self.is_reading = False
+        """Whether a reading that the user asked for is in progress. Periodic ones do not count."""
+        self._listener: Callable[[], None] | None = None
+        self._task = TaskSlot()
+
+    @property
+    def now(self) -> float:
+        """The latest time that can be shown: in a replay, the end of the recording."""
+        session = self._ui.session
+        return session.replay.spans[-1][1] if session.replay is not None else session.clock()
+
+    def follow(self, listener: Callable[[], None], since: float | None = None) -> None:
+        """Calls ``listener`` after each change, until ``unfollow``. With ``since``, starts a new reading from then."""
+        self._listener = listener
+        if since is not None or not self._task.running:
+            self.since, self.is_reading = self.since if since is None else since, True
+            self._task.replace(self._ui.start_task(self._run(), "timeline"))
+
+    def unfollow(self, listener: Callable[[], None]) -> None:
+        """Lets a reading in progress finish, but starts no other."""
+        if self._listener == listener:
+            self._listener = None
+
+    async def _run(self) -> None:
+        await until_loaded(self._ui)
+        if self._ui.cluster.nodes is not None:
+            self._ui.cluster.nodes.connect_all()  # a reading waits only for the nodes that have been contacted
+        while self._listener is not None:
+            started, nodes, activity = time.monotonic(), self._connected(), self._activity()
+            if self._ui.on_screen or self.is_reading:
+                await self._read()
+            if self._ui.session.replay is not None:
+                return
+            pause = min(max(MIN_INTERVAL, (time.monotonic() - started) / _TIME_SHARE), MAX_INTERVAL)
+            await self._wait(pause, nodes, activity)
+
+    async def _wait(self, pause: float, nodes: frozenset[str], activity: object) -> None:
+        """Waits until another node is connected, or for ``pause`` seconds and then until the cluster has changed."""
+        cluster = self._ui.cluster
+        if not await wait_until(cluster, lambda: bool(self._connected() - nodes), pause):
+            await wait_until(
+                cluster, lambda: (self._connected(), self._activity()) != (nodes, activity), MAX_INTERVAL - pause
+            )
+
+    def _connected(self) -> frozenset[str]:
+        return frozenset(id for id, link in self._ui.cluster.snapshot.links.items() if link.state is LinkState.LIVE)
+
+    def _activity(self) -> object:
+        """Returns a value that changes when something happens in the cluster."""
+        cluster = self._ui.cluster
+        return newest(cluster.events, 1), sum(service.running for service in cluster.snapshot.services.values())
+
+    async def _read(self) -> None:
+        earlier, problems = self.timeline, list[str]()
+        try:
+            async for timeline in readings(self._ui, self.since, self.now, node_logs=True, on_problem=problems.append):
+                self.timeline = with_earlier(timeline, earlier) if earlier and timeline.pending else timeline
+                if timeline.pending:
+                    self._notify()
+        except BackendError as error:
+            problems.append(f"The timeline could not be read: {error} {error.hint}".strip())
+        except Exception:
+            self.problem, self.is_reading = "The timeline could not be read. See the log for details.", False
+            self._notify()
+            raise
+        self.problem, self.is_reading = " ".join(problems), False
+        self._notify()
+
+    def _notify(self) -> None:
+        if self._listener is not None:
+            self._listener()

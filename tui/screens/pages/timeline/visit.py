@@ -1,0 +1,54 @@
+"""Reads what happened since the user last looked at a cluster, and notes that they are looking now."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable
+from typing import Protocol
+
+from backends.errors import BackendError
+from tui.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
+from tui.frame.input_guard import InputGuard
+from tui.overview.last_visit import last_visit, save_visit, visit_path
+from tui.overview.recap import Recap
+from tui.screens.pages.timeline.reader import TimelineUi, readings, until_loaded
+
+_log = logging.getLogger(__name__)
+
+#: Seconds between checks for key presses.
+CHECK_INTERVAL = 5.0
+
+
+class VisitUi(TimelineUi, Protocol):
+    input_guard: InputGuard
+
+
+async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Callable[[], bool]) -> None:
+    """Passes the recap to ``show``. Once it ``is_shown``, stores the time of this visit until the cluster is closed.
+
+    Only key presses prolong a visit: a screen that is left open overnight is not being looked at.
+    """
+    session = ui.session
+    await until_loaded(ui)
+    path = None if session.demo or session.journal is None else visit_path(session.journal.parent, ui.cluster.snapshot)
+    visited = await asyncio.to_thread(last_visit, path, session.clock()) if path is not None else None
+    until = session.clock()
+    since = until - DEFAULT_SPAN if visited is None else max(visited, until - MAX_SPAN)
+    try:
+        timelines = [one async for one in readings(ui, since, until, node_logs=False, on_problem=_log.warning)]
+    except BackendError as error:
+        _log.warning("The incidents since the last visit could not be read: %s", error)
+        return
+    show(Recap(timelines[-1], since == visited))
+    if path is None:
+        return
+    looked, saved, was_shown = until, None, False
+    while True:
+        keys, was_shown = ui.input_guard.count, was_shown or is_shown()
+        if was_shown and looked != saved:
+            await asyncio.to_thread(save_visit, path, saved := looked, session.clock())
+        started = session.clock()
+        await asyncio.sleep(CHECK_INTERVAL)
+        if ui.on_screen and ui.input_guard.count != keys:
+            looked = started

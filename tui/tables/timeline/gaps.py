@@ -1,0 +1,99 @@
+"""The list of what a timeline does not know, with the reasons."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from backends.model import Key, Kind
+from tui.details.sheet import Sheet
+from tui.details.timeline.incidents import period
+from tui.render import Detail, RenderContext
+from tui.tables.spec import Column, TableSpec
+from tui.text.ago import clock, duration
+from tui.text.span import muted
+
+if TYPE_CHECKING:
+    from backends.timeline.incident import HistoryGap, Timeline
+
+
+class GapRow(Struct, frozen=True):
+    gap: HistoryGap
+    name: str
+    key: Key
+
+    @property
+    def order(self) -> tuple[bool, bool, str, float]:
+        """The gaps of the whole cluster come first, then those of nodes."""
+        lane = self.gap.lane
+        return lane is not None, lane is not None and lane.kind is not Kind.NODE, self.name, self.gap.start
+
+
+def _joined(gaps: Iterable[HistoryGap]) -> Iterable[HistoryGap]:
+    """Joins the gaps that touch, and differ only in their period."""
+    runs: dict[HistoryGap, list[HistoryGap]] = {}
+    for gap in sorted(gaps, key=lambda gap: gap.start):
+        run = runs.setdefault(replace(gap, start=0.0, end=0.0), [])
+        if run and gap.start <= run[-1].end + 1:
+            run[-1] = replace(run[-1], end=max(run[-1].end, gap.end))
+        else:
+            run.append(gap)
+    return [gap for run in runs.values() for gap in run]
+
+
+def gap_rows(timeline: Timeline | None) -> Iterable[GapRow]:
+    if timeline is None:
+        return ()
+    names = {lane.key: lane.name for lane in timeline.lanes}
+    rows: dict[Key, GapRow] = {}
+    for gap in _joined(timeline.gaps):
+        key = Key(Kind.ENGINE, f"gap/{gap.lane}/{gap.source}")
+        if key in rows:
+            key = Key(Kind.ENGINE, f"{key.id}/{gap.start}/{gap.reason}")
+        rows[key] = GapRow(gap, "cluster" if gap.lane is None else names.get(gap.lane, gap.lane.id[:12]), key)
+    return rows.values()
+
+
+def _detail(row: GapRow, ctx: RenderContext, cells: int) -> Detail:
+    gap, sheet = row.gap, Sheet(ctx, cells, label=8)
+    sheet.fact("reason", gap.reason)
+    sheet.fact("hint", gap.hint)
+    sheet.fact("period", period(gap.start, gap.end, ctx.now), (f"   {duration(gap.end - gap.start)}", "muted"))
+    sheet.fact("extent", "no other source covers it" if gap.total else "other sources cover it in part")
+    return Detail(f"{row.name}: {gap.source}", sheet.lines)
+
+
+def gaps_table(get_timeline: Callable[[], Timeline | None]) -> TableSpec[GapRow]:
+    return TableSpec(
+        id="gaps",
+        title="Gaps in the timeline",
+        rows=lambda _, __: gap_rows(get_timeline()),
+        subject=lambda _: None,
+        affected=lambda _, __, ___: (),
+        columns=(
+            Column("name", "NAME", 14, lambda r, ctx: r.name, lambda r, ctx: r.order, truncate="m", keep=True),
+            Column("source", "SOURCE", 14, lambda r, ctx: r.gap.source, lambda r, ctx: r.gap.source, keep=True),
+            Column("from", "FROM", 12, lambda r, ctx: muted(clock(r.gap.start, ctx.now)), drop_order=1),
+            Column(
+                "until",
+                "UNTIL",
+                12,
+                lambda r, ctx: muted(clock(r.gap.end, ctx.now)),
+                lambda r, ctx: r.gap.end,
+                drop_order=2,
+            ),
+            Column("reason", "REASON", 0, lambda r, ctx: r.gap.reason, keep=True, narrow=28),
+        ),
+        order=("name",),
+        fault=lambda r, ctx: r.gap.total,
+        detail=_detail,
+        empty=("No gaps.", "Every source covers the whole period."),
+        shows_ages=False,
+    )
+
+
+#: The table without a timeline, for key bindings and help.
+GAPS = gaps_table(lambda: None)

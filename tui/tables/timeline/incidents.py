@@ -1,0 +1,160 @@
+"""The list of incidents below the timeline's lanes, and the list of the evidence for one incident."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from backends.model import Key, Kind
+from tui.details.timeline.incidents import incident_sheet, lasted, rank, summary_line
+from tui.render import Detail, RenderContext
+from tui.tables.cells import time_column
+from tui.tables.spec import Column, TableSpec
+from tui.text.ago import clock, day, moment
+from tui.text.span import Line, muted
+
+if TYPE_CHECKING:
+    from backends.timeline.incident import Incident, Observation, Timeline
+
+#: Maximum number of observations in the detail pane. The evidence page lists all of them.
+_MAX_PREVIEW = 10
+
+
+class IncidentRow(Struct, frozen=True):
+    incident: Incident
+    names: tuple[str, ...] = ()
+    """The names of the incident's lanes."""
+
+    @property
+    def key(self) -> Key:
+        return Key(Kind.ENGINE, f"incident/{self.incident.id}")
+
+
+class EvidenceRow(Struct, frozen=True):
+    observation: Observation
+    position: int
+    key: Key
+
+
+def incident_rows(timeline: Timeline | None) -> list[IncidentRow]:
+    if timeline is None:
+        return []
+    names = {lane.key: lane.name for lane in timeline.lanes}
+    return [
+        IncidentRow(incident, tuple(names[key] for key in incident.lanes if key in names))
+        for incident in timeline.incidents
+    ]
+
+
+def evidence_rows(incident: Incident) -> Iterable[EvidenceRow]:
+    """A row keeps its key when a later reading adds evidence before it."""
+    for position, observation in enumerate(dict.fromkeys(incident.evidence)):
+        yield EvidenceRow(observation, position, Key(Kind.ENGINE, f"evidence/{hash(observation)}"))
+
+
+def _detail(row: IncidentRow, ctx: RenderContext, cells: int) -> Detail:
+    evidence = row.incident.evidence
+    sheet = incident_sheet(row.incident, row.names, ctx, cells)
+    if evidence:
+        sheet.head("Evidence")
+    for observation in evidence[:_MAX_PREVIEW]:
+        sheet.note("  ".join(filter(None, (moment(observation.at, ctx.now), observation.source, observation.node))))
+        sheet.verbatim(observation.text, indent=2)
+    sheet.more(len(evidence) - _MAX_PREVIEW)
+    return Detail(row.incident.title, sheet.lines)
+
+
+def incidents_table(
+    rows: Callable[[], Iterable[IncidentRow]],
+    footer: Callable[[RenderContext, int], Sequence[Line]] = lambda *_: (),
+    empty: Callable[[RenderContext], tuple[str, str] | None] | None = None,
+) -> TableSpec[IncidentRow]:
+    return TableSpec(
+        id="timeline",
+        title="Incidents",
+        rows=lambda _, __: rows(),
+        subject=lambda _: None,
+        affected=lambda _, __, ___: (),
+        columns=(
+            time_column(
+                "time", "TIME", lambda r, ctx: muted(clock(r.incident.start, ctx.now)), lambda r, ctx: r.incident.start
+            ),
+            Column(
+                "incident",
+                "INCIDENT",
+                0,
+                lambda r, ctx: summary_line(r.incident),
+                lambda r, ctx: (rank(r.incident), -r.incident.start),
+                truncate="w",
+                keep=True,
+                wraps=True,
+                narrow=62,
+            ),
+            Column("lasted", "LASTED", 13, lambda r, ctx: muted(lasted(r.incident)), align="r", drop_order=1),
+            Column("kind", "KIND", 16, lambda r, ctx: muted(r.incident.kind.value), wide=True),
+        ),
+        order=("time",),
+        extra_lines=lambda *_: (),
+        expanded=lambda *_: (),
+        filters={"name": lambda r, ctx: " ".join(r.names), "state": lambda r, ctx: r.incident.severity},
+        haystack=lambda r, ctx: "\n".join((r.incident.summary, r.incident.kind.value, *r.names)),
+        fault=lambda r, ctx: r.incident.severity in ("err", "warn"),
+        detail=_detail,
+        footer=lambda ctx, _, cells: footer(ctx, cells),
+        empty=("No incidents found.", ""),
+        empty_override=empty,
+        cursor_stays_on_top=True,
+        shows_ages=False,
+    )
+
+
+def describe_incident(row: IncidentRow | None, ctx: RenderContext, cells: int) -> Detail:
+    if row is None:
+        return Detail("", (muted("The timeline no longer has this incident."),))
+    return Detail(row.incident.title, incident_sheet(row.incident, row.names, ctx, cells).lines)
+
+
+def evidence_table(get_row: Callable[[], IncidentRow | None]) -> TableSpec[EvidenceRow]:
+    """Every row has the same detail: the description of the incident."""
+
+    def get_incident() -> Incident | None:
+        return row.incident if (row := get_row()) else None
+
+    def time(row: EvidenceRow, _: RenderContext) -> Line:
+        """The description above the list gives the incident's date."""
+        return muted(moment(row.observation.at, row.observation.at))
+
+    def other_day(row: EvidenceRow, _: RenderContext) -> str:
+        incident = get_incident()
+        return day(row.observation.at) if incident and day(incident.start) != day(row.observation.at) else ""
+
+    def text(row: EvidenceRow, ctx: RenderContext) -> Line:
+        observation = row.observation
+        origin = ", ".join(filter(None, (other_day(row, ctx), observation.source, observation.node)))
+        return ((f"{origin}: ", "muted"), (observation.text, ""))
+
+    return TableSpec(
+        id="incident",
+        title="Evidence",
+        rows=lambda _, __: evidence_rows(incident) if (incident := get_incident()) else (),
+        subject=lambda _: None,
+        affected=lambda _, __, ___: (),
+        columns=(
+            Column("time", "TIME", 8, time, lambda r, ctx: (r.observation.at, r.position), keep=True),
+            Column("observation", "OBSERVATION", 0, text, truncate="w", keep=True, wraps=True),
+        ),
+        order=("time",),
+        extra_lines=lambda *_: (),
+        filters={"source": lambda r, ctx: r.observation.source, "node": lambda r, ctx: r.observation.node},
+        fault=lambda r, ctx: True,
+        detail=lambda _, ctx, cells: describe_incident(get_row(), ctx, cells),
+        empty=("No evidence.", ""),
+        shows_ages=False,
+    )
+
+
+#: The tables without a timeline, for key bindings and help.
+TIMELINE = incidents_table(tuple)
+INCIDENT = evidence_table(lambda: None)
