@@ -67,7 +67,13 @@ class _Simulation:
 
     def step(self, at: float, count: int) -> tuple[Snapshot, list[Event]]:
         events = [self._event(at - self._random.random() * RESOLUTION) for _ in range(count)]
-        changes = {name: MappingProxyType(objects.copy()) for name, objects in self._maps.items()}
+        actions = {event.action for event in events}
+        changed = {
+            "services": "update" in actions,
+            "containers": {"start", "die"} & actions,
+            "tasks": "start" in actions,
+        }
+        changes = {name: MappingProxyType(objects.copy()) for name, objects in self._maps.items() if changed[name]}
         if at - self._measured >= SLOW:
             self._measured = at
             changes["load"] = MappingProxyType({self._snapshot.node_id: self._load(at)})

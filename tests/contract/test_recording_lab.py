@@ -8,6 +8,7 @@ import random
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -20,6 +21,7 @@ from backends.recording.recorder import RECORDED, RESOLUTION, Recorder
 from tests.contract.test_swarm_lab import id_of, live, until
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
+from tests.lab.node import CommandError
 from tests.lab.relay import slow
 from tests.lab.swarm import opened
 from tests.unit.recording.support import all_bytes, differences, reading
@@ -48,16 +50,9 @@ def long_night(lab: Lab) -> None:
     """Also an OOM kill, a bad deploy that is rolled back, a drain, and the loss of two engines."""
     short_night(lab)
     docker, worker = lab.manager.docker, lab.nodes["worker1"]
-    docker(
-        *_CREATE,
-        "--name=night_oom",
-        "--limit-memory=8m",
-        BOX,
-        "sh",
-        "-c",
-        "sleep 1; head -c 100000000 /dev/zero | tail",
-    )
-    with contextlib.suppress(Exception):  # the CLI reports the rollback as a failure
+    hungry = "sleep 1; head -c 100000000 /dev/zero | tail"
+    docker(*_CREATE, "--name=night_oom", "--limit-memory=8m", BOX, "sh", "-c", hungry)
+    with contextlib.suppress(CommandError):  # the CLI reports the rollback as a failure
         docker("service", "update", "--no-resolve-image", "--entrypoint=false", "night_web", timeout=120)
     docker("node", "update", "--availability=drain", "worker2")
     worker.kill_engine()
@@ -68,6 +63,14 @@ def long_night(lab: Lab) -> None:
     docker("node", "update", "--availability=active", "worker2")
     lab.manager.restart_engine()
     lab.wait_ready()
+
+
+@pytest.fixture(autouse=True)
+def _clean_up(lab: Lab) -> Iterator[None]:
+    yield
+    for line in ("service rm night_crash night_web night_typo night_oom", "config rm night", "volume rm night"):
+        with contextlib.suppress(CommandError):
+            lab.manager.docker(*line.split())
 
 
 @pytest.mark.parametrize("is_long", [False, pytest.param(True, marks=slow)])
@@ -84,7 +87,7 @@ async def test_the_replayed_state_equals_what_was_live(lab: Lab, tmp_path: Path,
                 return any(recording.last_lines(id) == ["denied: ***"] for id in cluster.snapshot.tasks)
 
         def has_checks() -> bool:
-            return any(PASSWORD in event.action for event in cluster.events.tail(500))
+            return any("mysql -p" in event.action for event in cluster.events.tail(500))
 
         try:
             await until(path.exists, "the file")
@@ -94,7 +97,6 @@ async def test_the_replayed_state_equals_what_was_live(lab: Lab, tmp_path: Path,
         finally:
             recorder.cancel()
             await asyncio.wait([recorder])
-            lab.manager.docker("volume", "rm", "-f", "night")
         assert recorder.cancelled()
         worker = id_of(cluster.snapshot, "worker1")
     with reading(path) as recording:
@@ -117,7 +119,6 @@ async def test_the_replayed_state_equals_what_was_live(lab: Lab, tmp_path: Path,
 @slow
 def test_the_file_opens_after_the_recorder_was_killed_100_times(lab: Lab, tmp_path: Path) -> None:
     short_night(lab)
-    lab.manager.docker("volume", "rm", "night")
     chance, spans = random.Random(1), 0
     argv = [sys.executable, "-m", "tui", "-H", f"unix://{lab.manager.socket}", "record"]
     environment = {"XDG_STATE_HOME": str(tmp_path), "HOME": str(tmp_path), "DNET_TUI_SSH": "no"}
