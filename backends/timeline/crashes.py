@@ -18,7 +18,7 @@ from backends.timeline.past import Past, runs
 _LOOP_FAILURES, _LOOP_PAUSE = 3, 900.0
 #: Seconds within which like failures of a service are one incident.
 _TOGETHER = 60.0
-_DISK_PAUSE = 1800.0
+_DISK_PAUSE, _SHORTEST_PAUSE = 1800.0, 20.0
 
 
 def split_loops(past: Past, failures: Iterable[Failure]) -> tuple[list[list[Failure]], list[Failure]]:
@@ -27,7 +27,7 @@ def split_loops(past: Past, failures: Iterable[Failure]) -> tuple[list[list[Fail
     loops: list[list[Failure]] = []
     others: list[Failure] = []
     for failure in failures:
-        is_exit = failure.exited and failure.subject.kind is not Kind.NODE
+        is_exit = failure.exited and not failure.is_expected and failure.subject.kind is not Kind.NODE
         (by_subject[failure.subject, failure.name] if is_exit else others).append(failure)
     for of_subject in by_subject.values():
         service = past.services.get(of_subject[0].subject.id)
@@ -83,13 +83,14 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
     first, last = run[0], run[-1]
     count = sum(failure.count for failure in run)
     service = past.services.get(first.subject.id)
-    pause = max(_TOGETHER, 3 * (last.at - first.at) / max(1, count - 1), 2 * service.restart.delay if service else 0.0)
-    is_cut = counted_from(past, first.subject, {failure.node_id for failure in run}, first.at) > max(
-        past.since, first.at - pause
-    )
-    is_ongoing = (
-        last is not loop[-1] or bool(last.restarts) or (past.now - last.at < pause and _still_fails(past, last))
-    )
+    replicas = max(1, len({failure.slot for failure in run} - {""}))
+    interval = (last.at - first.at) * replicas / max(1, count - replicas)
+    # If no failure follows within this time, the loop is over.
+    pause = max(_SHORTEST_PAUSE, 3 * interval, 2 * service.restart.delay if service else 0.0)
+    known_from = counted_from(past, first.subject, {failure.node_id for failure in run}, first.at)
+    is_cut = known_from > max(past.since, first.at - pause)
+    is_failing_now = past.now - last.at < pause and _still_fails(past, last)
+    is_ongoing = last is not loop[-1] or bool(last.restarts) or is_failing_now
     exits = "exited" if all(failure.is_clean_exit for failure in run) else "failed"
     restarts = (f"the engine has restarted it {times(last.restarts)}",) if last.restarts > count else ()
     return Incident(

@@ -250,7 +250,7 @@ def claim_failed_updates(updates: Iterable[ServiceUpdate], failures: Iterable[Fa
     others = []
     for failure in failures:
         created = failure.task.created if failure.task and failure.task.created else failure.at
-        for update in failed.get(failure.subject.id, ()):
+        for update in () if failure.is_expected else failed.get(failure.subject.id, ()):
             last = update.rollback_at or update.end
             if update.start - _SAME_STEP <= created <= last and failure.at <= last + TOLERANCE:
                 update.failures.append(failure)

@@ -22,14 +22,25 @@ class Downtime(NamedTuple):
     """False if it may have been longer."""
 
 
+class _Run(NamedTuple):
+    """A period in which a task may have been running."""
+
+    start: float
+    end: float
+    is_start_exact: bool
+    is_end_exact: bool
+
+
 def find_downtimes(
     past: Past, episodes: Iterable[Episode], updates: Iterable[ServiceUpdate]
 ) -> dict[str, list[Downtime]]:
     """Returns them by service ID, oldest first."""
-    lost: dict[str, list[tuple[float, float]]] = defaultdict(list)
+    gone_by: dict[str, float] = {}
     for episode in episodes:
-        if episode.down is not None:
-            lost[episode.node_id].append(episode.down)
+        known = [at for at in (episode.down and episode.down[0], episode.restarted) if at]
+        if known:
+            ended = (*episode.moved, *(failure.task for failure in episode.failures if failure.task is not None))
+            gone_by |= dict.fromkeys((task.id for task in ended), min(known))
     # Scaling down removes the tasks of the dropped replicas from the history, so earlier periods cannot be judged.
     known_from = defaultdict(float, past.pruned)
     for update in updates:
@@ -47,7 +58,7 @@ def find_downtimes(
             or all(task.desired_state == "running" == task.state for task in of_service)
         ):
             continue
-        periods = sorted(filter(None, (_running(past, task, lost.get(task.node_id, ())) for task in of_service)))
+        periods = sorted(filter(None, (_running(past, task, gone_by.get(task.id, math.inf)) for task in of_service)))
         downtimes[service_id] = [
             downtime
             for downtime in _between(periods, _should_run(past, service, of_service))
@@ -73,26 +84,24 @@ def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:
     return max(tasks, key=lambda task: task.created or 0.0).state not in ("complete", "shutdown")
 
 
-def _running(past: Past, task: Task, lost: Sequence[tuple[float, float]]) -> tuple[float, float, bool] | None:
-    """Returns when a task may have been running, and whether both times are exact."""
+def _running(past: Past, task: Task, gone_by: float) -> _Run | None:
+    """``gone_by`` is a time by which the task's node had failed. The node reports the task's end only later."""
     if task.state in BEFORE_RUNNING or task.state == "rejected" or task.created is None:
         return None
     if task.is_over and (not task.container_id or task.error.startswith("starting container failed")):
         return None
     start = past.starts.get(task.id, task.created)
     end = (task.since or math.inf) if task.is_over else math.inf
-    if task.desired_state != "running" or task.is_over:
-        end = min([end, *(down for down, _ in lost if start < down)])
-    return start, end, task.id in past.starts
+    return _Run(start, min(end, gone_by), task.id in past.starts, end <= gone_by)
 
 
-def _between(periods: Sequence[tuple[float, float, bool]], should_run: bool) -> Iterator[Downtime]:
-    if not periods:
+def _between(runs: Sequence[_Run], should_run: bool) -> Iterator[Downtime]:
+    if not runs:
         return
-    running_until = periods[0][1]
-    for start, end, is_exact in periods[1:]:
-        if start > running_until:
-            yield Downtime(running_until, start, is_exact)
-        running_until = max(running_until, end)
-    if running_until < math.inf and should_run:
-        yield Downtime(running_until, math.inf, True)
+    last = runs[0]
+    for run in runs[1:]:
+        if run.start > last.end:
+            yield Downtime(last.end, run.start, last.is_end_exact and run.is_start_exact)
+        last = run if run.end > last.end else last
+    if last.end < math.inf and should_run:
+        yield Downtime(last.end, math.inf, True)

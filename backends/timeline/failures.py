@@ -16,6 +16,8 @@ from backends.timeline.log_messages import Topic
 from backends.timeline.past import RECORDING, TOLERANCE, Logged, Past
 
 _EXIT = re.compile(r"task: non-zero exit \((-?\d{1,10})\)")
+#: The error of a task that Swarm withdrew while it was starting.
+_CANCELLED = "context canceled"
 _CONTAINER_ID = re.compile(r"[0-9a-f]{64}")
 #: The exit codes of a container that was stopped with SIGINT, SIGKILL or SIGTERM.
 _STOPPED = frozenset({130, 137, 143})
@@ -39,6 +41,8 @@ class Failure:
     error: str = ""
     exited: bool = True
     """False if only a process in the container was killed, or it is still running but unhealthy."""
+    is_expected: bool = False
+    """True for a task that ran to its end. It matters only if its node's engine has stopped it."""
     oom: bool = False
     oom_cause: str = ""
     unhealthy: bool = False
@@ -112,8 +116,11 @@ class _FailureCollector:
         for task in past.tasks.values():
             if task.since is None or not task.service_id:
                 continue
-            if task.state in ("failed", "rejected") or (task.state == "complete" and self._ended_early(task)):
+            service = past.services.get(task.service_id)
+            has_exited = task.state == "complete" and service is not None and not service.is_job
+            if (task.state in ("failed", "rejected") or has_exited) and _CANCELLED not in task.error:
                 failure = self._new_of_task(task, task.since)
+                failure.is_expected = has_exited and not self._ended_early(task)
                 failure.exit_code = task.exit_code
                 _set_error(failure, task.error)
                 failure.evidence.append(past.task_observation(task))
@@ -126,10 +133,8 @@ class _FailureCollector:
                 self._of_container[task.container_id].append(failure)
 
     def _ended_early(self, task: Task) -> bool:
-        service = self._past.services.get(task.service_id)
-        if service is None or service.is_job or service.restart.condition != "any":
-            return False
-        return service.restart.delay < _SHORT_LIFE and (task.since or 0.0) - (task.created or 0.0) < _SHORT_LIFE
+        policy, life = self._past.services[task.service_id].restart, (task.since or 0.0) - (task.created or 0.0)
+        return policy.condition == "any" and policy.delay < _SHORT_LIFE and life < _SHORT_LIFE
 
     def add_task_errors(self) -> None:
         past = self._past
@@ -142,6 +147,8 @@ class _FailureCollector:
             place = service_id, line.node_id
             before, previous[place] = previous.get(place, line.at), line.at
             task = past.tasks.get(task_id)
+            if _CANCELLED in line.fields.get("error", ""):
+                continue
             if not service_id or service_id in past.own or (task and task.is_over and task_id not in self._of_task):
                 continue
             if task_id not in self._of_task:

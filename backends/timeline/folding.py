@@ -43,11 +43,11 @@ def fold_timeline(sources: Sources) -> Timeline:
     disks = list(disk_incidents(past, failures))
     # A rollback ends its tasks' failures, but they go on after a paused update.
     failures = claim_failed_updates([update for update in updates if update.is_rollback], failures)
-    loops, others = split_loops(past, failures)
+    loops, others = split_loops(past, claim_failures(episodes, failures))
     paused = [update for update in updates if not update.is_rollback]
     claim_failed_updates(paused, [failure for loop in loops for failure in loop])
     explained = {failure for _, failed in disks for failure in failed}
-    others = claim_failures(episodes, [each for each in claim_failed_updates(paused, others) if each not in explained])
+    others = [failure for failure in claim_failed_updates(paused, others) if failure not in explained]
     incidents = [
         *leadership,
         *(episode_incident(past, episode) for episode in episodes),

@@ -53,7 +53,7 @@ class Incident(Value, frozen=True, kw_only=True):
     end: float | None = None
     """Equal to ``start`` for an instant; ``None`` if the incident is not over, or its end is unknown."""
     started_earlier: bool = False
-    """True if the incident began at an unknown time before ``start``."""
+    """True if the incident may have begun before ``start``."""
     title: str
     """What happened: ``worker-2 rebooted``."""
     cause: str = ""

@@ -38,6 +38,8 @@ class Episode:
     started_earlier: bool = False
     down: tuple[float, float] | None = None
     """The period in which Swarm listed the node as down."""
+    restarted: float | None = None
+    """When the node booted or its engine started, if it did."""
     title: str = ""
     cause: str = ""
     notes: list[str] = field(default_factory=list)
@@ -60,6 +62,7 @@ def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list
         of_node = _from_states(past, node_id, changes.get(node_id, []))
         restarts = list(_restarts(past, node_id))
         _add_evictions(past, node_id, of_node, restarts)
+        _add_returns(past, node_id, of_node)
         _add_current_state(past, node_id, of_node)
         for restart in restarts:
             _add_restart(restart, of_node)
@@ -165,7 +168,8 @@ def _inferred(
         (task.since or math.inf for task in tasks if task.is_over and task.state != "orphaned"), default=math.inf
     )
     is_silent = node is not None and node.state == "down" and reported == math.inf
-    returns = [line for line in past.logged_on(Topic.REGISTERED, node_id) if at < line.at < reported + TOLERANCE]
+    registrations = (line.observation for line in past.logged_on(Topic.REGISTERED, node_id))
+    returns = [seen for seen in (*_returns(past, node_id), *registrations) if at < seen.at < reported + TOLERANCE]
     was_dead = any(task.exit_code == _FOUND_DEAD and task.state == "failed" for task in tasks)
     was_restarted = any(at < (restart.end or 0.0) < reported + TOLERANCE for restart in restarts)
     is_updated_then = node is not None and abs((past.swarm_time(node.updated) or 0.0) - at) <= TOLERANCE
@@ -178,11 +182,25 @@ def _inferred(
             None if is_silent else returns[0].at if returns else reported,
         )
         episode.down = at, episode.end or past.now
-        episode.evidence += [line.observation for line in returns[:1]]
+        episode.evidence += returns[:1]
         episode.evidence += [past.task_observation(task) for task in tasks if task.state == "shutdown"]
     elif not _is_whole_node(past, node_id, at, tasks):
         return None
     return episode
+
+
+def _returns(past: Past, node_id: str) -> list[Observation]:
+    events = (event for event in past.events["node"] if event.id == node_id)
+    return [past.event_observation(event) for event in events if event.attributes.get("state.old") == "down"]
+
+
+def _add_returns(past: Past, node_id: str, episodes: list[Episode]) -> None:
+    """Adds the outages of which only the end is known."""
+    for seen in _returns(past, node_id):
+        if not any(each.kind is IncidentKind.NODE_LOST and each.includes(seen.at) for each in episodes):
+            episode = Episode(kind=IncidentKind.NODE_LOST, node_id=node_id, start=seen.at, end=seen.at, evidence=[seen])
+            episode.started_earlier, episode.down = True, (seen.at, seen.at)
+            episodes.append(episode)
 
 
 def _is_whole_node(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> bool:
@@ -245,7 +263,9 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
     boots = [line.observation for line in past.logged_on(Topic.BOOT, node_id)]
     if (host := past.host(node_id)) is not None and host.boot is not None:
         at = past.local_time(host.boot, node_id)
-        boots.append(Observation(at=at, source="boot time", node=name, text=f"{name} booted"))
+        # The kernel computes it from the clock, so it moves when the clock is set.
+        if sources.engine_start is None or host.boot < sources.engine_start:
+            boots.append(Observation(at=at, source="boot time", node=name, text=f"{name} booted"))
     starts = [line.observation for line in past.logged_on(Topic.ENGINE_STARTED, node_id)]
     if sources.engine_start is not None:
         at = past.local_time(sources.engine_start, node_id)
@@ -265,10 +285,11 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
             current = Episode(kind=IncidentKind.ENGINE_RESTARTED, node_id=node_id, start=at, end=at)
             if step == "stop":
                 current.cause = "it was told to shut down"
-            elif past.log_start(node_id) < at - _BOOT or _log_has_start(past, node_id, at):
+            elif _was_killed(past, node_id, at):
                 current.notes.append("its engine had not shut down cleanly")
         current.extend(at, at)
         current.evidence += evidence
+        current.restarted = current.restarted or (None if step == "stop" else at)
         if step == "boot":
             current.kind, current.cause = IncidentKind.NODE_REBOOTED, ""
         elif step == "start":
@@ -278,8 +299,15 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
         yield current
 
 
-def _log_has_start(past: Past, node_id: str, before: float) -> bool:
-    return any(line.at < before - TOLERANCE for line in past.logged_on(Topic.ENGINE_STARTED, node_id))
+def _was_killed(past: Past, node_id: str, restart: float) -> bool:
+    """Judges a restart that no shutdown message precedes. That message may also be older than the lines that were read."""
+    if any(line.at < restart - TOLERANCE for line in past.logged_on(Topic.ENGINE_STARTED, node_id)):
+        return True
+    finished = (
+        detail.finished or 0.0 for _, detail in past.read[node_id].containers if detail.exit_code == _FOUND_DEAD
+    )
+    is_logged = past.log_start(node_id) < restart
+    return is_logged and any(-_NOTICE < past.local_time(at, node_id) - restart < _BOOT for at in finished)
 
 
 def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
@@ -295,12 +323,14 @@ def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
         was_stopped = bool(restart.cause) and restart.start < episode.start
         if restart.kind is IncidentKind.NODE_REBOOTED or (was_stopped and episode.kind is IncidentKind.NODE_LOST):
             episode.kind, episode.cause = restart.kind, restart.cause
+            episode.started_earlier &= not was_stopped
             episode.notes += restart.notes
         elif episode.kind is IncidentKind.NODE_LOST:
             episode.notes.append("its engine started again" + " without having shut down" * bool(restart.notes))
         elif is_repeated:
             episode.notes = ["it started several times"]
         episode.extend(restart.start, end)
+        episode.restarted = episode.restarted or restart.restarted
         episode.evidence += restart.evidence
         return
     episodes.append(restart)
@@ -342,14 +372,22 @@ def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> 
 def _ended_with(outage: Episode, failure: Failure) -> bool:
     if failure.oom or failure.unhealthy or not outage.includes(failure.at, after=_RETURN):
         return False
-    if failure.task is not None and outage.end is not None and (failure.task.created or 0.0) > outage.end:
+    if failure.task is not None and (failure.task.created or 0.0) > outage.start:
         return False
-    return failure.exit_code in (None, 0, 137, 143, _FOUND_DEAD) or outage.includes(failure.at)
+    return (
+        failure.exit_code in (0, 137, 143, _FOUND_DEAD)
+        or "No such container" in failure.error
+        or failure.task in outage.moved
+    )
 
 
 def episode_incident(past: Past, episode: Episode) -> Incident:
     name, kind = past.node_name(episode.node_id), episode.kind
-    length = seconds_text(episode.down[1] - episode.down[0]) if episode.down and episode.end is not None else ""
+    length = ""
+    if episode.down is not None and episode.end is not None and episode.end - episode.start >= 1:
+        # Swarm notices a node's absence only after several missed heartbeats.
+        was_stopped = any(episode.start == line.at for line in past.logged_on(Topic.ENGINE_STOPPING, episode.node_id))
+        length = f"{'' if was_stopped else 'at least '}{seconds_text(episode.end - episode.start)}"
     title = {
         IncidentKind.NODE_LOST: f"{name} is down"
         if episode.end is None
@@ -363,7 +401,9 @@ def episode_incident(past: Past, episode: Episode) -> Incident:
     moved = [task for task in episode.moved if past.successors[task.id].node_id not in ("", episode.node_id)]
     waiting = len(episode.moved) - len(moved)
     is_recorded = any(start <= episode.start <= end for start, end in past.sources.recorded.spans)
-    is_complete = is_recorded or max(past.pruned.values(), default=0.0) <= episode.start
+    is_complete = is_recorded or not any(
+        until > episode.start and not past.services[id].mode.is_global for id, until in past.pruned.items()
+    )
     effects += [f"{'' if is_complete else 'at least '}{plural(len(moved), 'task')} moved"] if moved else []
     effects += [f"{plural(waiting, 'task')} found no other node"] if waiting else []
     moved_ids = {task.id for task in episode.moved}

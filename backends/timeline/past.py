@@ -32,7 +32,7 @@ ENGINE_LOG, KERNEL_LOG, EVENTS, TASK_HISTORY, RECORDING = (
 #: Seconds by which the times of one step may differ between two sources.
 TOLERANCE = 2.0
 #: Task states that a manager sets. All others carry the time of the task's node.
-_SET_BY_MANAGER = frozenset({"new", "pending", "assigned", "orphaned"})
+_SET_BY_MANAGER = frozenset({"new", "pending", "assigned", "orphaned", "remove"})
 
 
 class Logged(NamedTuple):
@@ -104,12 +104,11 @@ class Past:
             if event.action == "start" and (task_id := event.attributes.get("com.docker.swarm.task.id"))
         }
         """When tasks started to run, as far as that is known."""
-        self.tasks: dict[str, Task] = {}
-        for task in (*sources.recorded.tasks, *sources.tasks):
-            if task.service_id not in self.own:
-                task = self.tasks[task.id] = self._corrected(task)
-                if task.state == "running" and task.since is not None:
-                    self.starts[task.id] = task.since
+        latest = (*sources.recorded.tasks, *sources.tasks)
+        self.tasks = {task.id: self._corrected(task) for task in latest if task.service_id not in self.own}
+        for task in (*sources.recorded.running, *sources.tasks):
+            if task.state == "running" and task.since is not None:
+                self.starts[task.id] = self.local_time(task.since, task.node_id)
         self.slots = slots_of(self.tasks.values())
         self.pruned = self._pruned_until()
         self.successors = {old.id: new for slot in self.slots.values() for old, new in pairwise(slot)}
@@ -140,9 +139,13 @@ class Past:
         return node.host if node is not None and isinstance(node.host, HostReport) else None
 
     def log_start(self, node_id: str) -> float:
-        """Returns the time from which a node's engine log was read; infinity if it was not."""
+        """Returns the time from which a node's engine log is known; infinity if it was not read."""
         host = self.host(node_id)
-        return math.inf if host is None or host.engine.start is None else self.local_time(host.engine.start, node_id)
+        if host is None or host.engine.start is None:
+            return math.inf
+        start, node = self.local_time(host.engine.start, node_id), self.nodes.get(node_id)
+        is_whole = node is not None and start <= (self.swarm_time(node.created) or 0.0)
+        return -math.inf if is_whole else start
 
     def logged_on(self, topic: Topic, node_id: str) -> Sequence[Logged]:
         """Returns the lines about a node: its own, or for the dispatcher's messages those that name it."""

@@ -34,6 +34,7 @@ _PARALLEL_NODES, _PARALLEL_INSPECTIONS = 32, 4
 #: Limits: containers inspected on one node, entries of the journal, recorded events, and recorded logs.
 _MAX_INSPECTED, _MAX_JOURNAL, _MAX_EVENTS, _MAX_LOGS = 100, 5000, 50_000, 200
 _LOG_LINES = 5
+_VERSIONED = (Kind.NODE, Kind.SERVICE, Kind.TASK)
 #: Seconds for which a listing of the tasks is reused, and over which the responses of nodes are gathered.
 _FRESH, _GATHER = 3.0, 0.15
 
@@ -100,25 +101,34 @@ def _with_recording(sources: Sources, recording: RecordedHistory) -> Sources:
         if not sources.live and spans:
             end = min(until, spans[-1][1])
             sources = replace(sources, snapshot=recording.state_at(end), now=end)
-        versions: dict[Kind, Any] = {
-            kind: [(at, item) for at, _, item in recording.versions(kind, since, until) if item is not None]
-            for kind in (Kind.NODE, Kind.SERVICE, Kind.TASK)
-        }
+        nodes, services, task_versions = (recording.versions(kind, since, until) for kind in _VERSIONED)
+        tasks = _last_versions(task_versions)
         events = recording.events(since, until, _MAX_EVENTS)
-        tasks: list[Task] = [task for _, task in versions[Kind.TASK]]
-        failed = [*{task.id: None for task in tasks if task.state == "failed"}][-_MAX_LOGS:]
+        failed = [task.id for task in tasks if task.state == "failed"][-_MAX_LOGS:]
         recorded = Recorded(
             spans=spans,
             events=events,
             events_from=events[0].at if len(events) >= _MAX_EVENTS else 0.0,
-            nodes=cast("list[tuple[float, Node]]", versions[Kind.NODE]),
-            services=cast("list[tuple[float, Service]]", versions[Kind.SERVICE]),
+            nodes=[(at, node) for at, _, node in nodes if isinstance(node, Node)],
+            services=[(at, service) for at, _, service in services if isinstance(service, Service)],
             tasks=tasks,
+            running=[task for _, _, task in task_versions if isinstance(task, Task) and task.state == "running"],
             last_lines={id: (recording.last_lines(id) or ())[-_LOG_LINES:] for id in failed},
         )
     except BackendError as error:
         return replace(sources, unread={"recording file": _unread(error, 0.0)})
     return replace(sources, recorded=recorded)
+
+
+def _last_versions(versions: Sequence[tuple[float, str, object]]) -> list[Task]:
+    """A task that was removed before its end was recorded counts as having ended then."""
+    tasks: dict[str, Task] = {}
+    for at, id, task in versions:
+        if isinstance(task, Task):
+            tasks[id] = task
+        elif id in tasks and not tasks[id].is_over:
+            tasks[id] = msgspec.structs.replace(tasks[id], state="remove", since=at)
+    return list(tasks.values())
 
 
 async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, timeout: float) -> Sources:

@@ -58,6 +58,9 @@ class Recorded:
     nodes: Sequence[tuple[float, Node]] = ()
     services: Sequence[tuple[float, Service]] = ()
     tasks: Sequence[Task] = ()
+    """The last version of each."""
+    running: Sequence[Task] = ()
+    """The versions of tasks while they ran, which tell when they started."""
     last_lines: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The end of failed tasks' logs, by task ID."""
 

@@ -71,7 +71,7 @@ def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style,
 
     indent = " " * (len(clock(timeline.since)) + 2)
     for incident in timeline.incidents:
-        earlier = " (began earlier)" if incident.started_earlier else ""
+        earlier = " (may have begun earlier)" if incident.started_earlier else ""
         kind = f"  {incident.kind.value:<16}  "
         plain.line(
             ((clock(incident.start), "muted"), (kind, incident.severity), (incident.summary + earlier, "")), style
