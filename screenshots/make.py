@@ -48,7 +48,7 @@ class Shot:
     choice: ColorMode = DARK
     ascii: bool = False
     contexts: tuple[str, ...] = ("demo",)
-    without_ssh: tuple[str, ...] = ()
+    without_ssh: tuple[str, ...] | None = None
 
 
 SMALL = (80, 24)

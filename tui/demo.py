@@ -201,13 +201,16 @@ class DemoCluster(EngineCluster):
         demo: DemoTransport,
         engine_for: Callable[..., Engine],
         *,
-        without_ssh: Collection[str] = (),
+        without_ssh: Collection[str] | None = None,
         readonly: bool = False,
         **options: Any,
     ) -> None:
-        """The nodes named in ``without_ssh`` are connected only after the user has started the simulated Swarm link."""
+        """The nodes named in ``without_ssh`` are connected only after the user has started the simulated Swarm link.
+
+        If it is ``None``, only the engines are simulated, and no logins.
+        """
         super().__init__(engine_for(demo), **options)
-        self._nodes = DemoNodes(self, without_ssh, readonly=readonly) if without_ssh else None
+        self._nodes = DemoNodes(self, without_ssh, readonly=readonly) if without_ssh is not None else None
         self.transport, self._engine_for, self._all = demo, engine_for, False
         self.subscribe(self._sync_nodes)
 

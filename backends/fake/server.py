@@ -199,7 +199,7 @@ class FakeServer:
         await writer.drain()
 
     async def _stream(self, writer: asyncio.StreamWriter, reply: Stream) -> None:
-        writer.write(head(200, self._headers(reply.type) | {"Transfer-Encoding": "chunked"}))
+        writer.write(head(200, self._headers(reply.type) | {"Transfer-Encoding": "chunked", "Connection": "close"}))
         await writer.drain()
         async with contextlib.aclosing(reply.parts) as parts:  # type: ignore[type-var]
             async for part in parts:

@@ -190,7 +190,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         if not demo and _makes_changes(args) and own_container.config_missing():
             await _confirm_without_config(args)
         if demo:
-            cluster: EngineCluster = _demo(options.scene, interest)
+            cluster: EngineCluster = _demo(options.scene, interest, logins=args.command == "timeline")
         else:
             relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
             keeps_running = args.follow or args.command == "record"
@@ -270,13 +270,13 @@ def _watched(command: str) -> frozenset[Kind]:
     return LISTS[command].watched
 
 
-def _demo(scene: str, interest: Interest) -> EngineCluster:
+def _demo(scene: str, interest: Interest, *, logins: bool) -> EngineCluster:
     from backends.fake.scenes import SCENARIOS
     from tui.demo import DemoCluster, DemoTransport
 
     if scene and scene not in SCENARIOS:
         raise UsageError(f"unknown demo scenario {scene}; available scenarios: {', '.join(SCENARIOS)}")
-    return DemoCluster(DemoTransport(scene or "demo"), SdkEngine, interest=interest)
+    return DemoCluster(DemoTransport(scene or "demo"), SdkEngine, interest=interest, without_ssh=() if logins else None)
 
 
 def _configure_logging(options: StartOptions) -> None:
