@@ -19,6 +19,7 @@ from tests.fake.scenes import hostile, small, synthetic
 SCENARIOS = {
     "demo": "a simulated swarm with ongoing activity",
     "quiet": "the same swarm, frozen at 14:32:07",
+    "night": "the frozen swarm, with the incidents of its last night",
     "plain": "one engine without a swarm",
     "worker": "an engine that is only a worker",
     "no-quorum": "a manager without a leader",
@@ -38,10 +39,10 @@ def open_scene(
     """
     if name not in SCENARIOS:
         raise ValueError(f"unknown scenario {name!r}; available: {', '.join(SCENARIOS)}")
-    clock = clock or (FixedClock() if name == "quiet" else time.time)
+    clock = clock or (FixedClock() if name in ("quiet", "night") else time.time)
     world = (synthetic.CachingWorld if name == "synthetic" else World)(clock, seed)
-    if name in ("demo", "quiet"):
-        return demo.scene(world, live=name == "demo", faults=DEMO_FAULTS)
+    if name in ("demo", "quiet", "night"):
+        return demo.scene(world, live=name == "demo", faults=DEMO_FAULTS, night=name == "night")
     if name == "hostile":
         return hostile.scene(world)
     if name == "synthetic":

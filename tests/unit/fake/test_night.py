@@ -1,0 +1,30 @@
+"""The demo's night, in the timeline and in its recording."""
+
+import json
+import subprocess
+import sys
+
+from backends.fake.past.recording import DemoRecording
+from backends.fake.scenes.demo_night import REBOOT
+from tests.fake.clock import FIXED_TIME
+
+
+def test_the_demo_has_a_night():
+    command = [sys.executable, "-m", "tui", "--demo", "timeline", "--until", "1h", "--json"]
+    incidents = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)["incidents"]
+    kinds = ["node-rebooted", "node-drained", "oom-kill", "disk-full", "crash-loop", "rollback"]
+    assert [incident["kind"] for incident in incidents] == kinds
+
+
+def test_the_recording_shows_the_reboot_and_its_end():
+    recording = DemoRecording(FIXED_TIME)
+
+    def down(ago):
+        snapshot = recording.state_at(FIXED_TIME - ago)
+        nodes = {node.name for node in snapshot.nodes.values() if node.state == "down"}
+        return nodes | {s.name for s in snapshot.services.values() if s.running < s.desired and not s.is_job}
+
+    assert down(REBOOT + 60) == set()
+    assert down(REBOOT - 30) == {"worker-4", "mysql"}
+    assert down(REBOOT - 120) == set()
+    assert down(0) == {"worker-5", "observe_loki", "shop_worker"}
