@@ -81,6 +81,8 @@ def packed(chunk: Chunk) -> Iterator[tuple[int, int, bytes]]:
     by_key: dict[bytes, list[int]] = {}
     for index, key in enumerate(chunk.keys):
         by_key.setdefault(key, []).append(index)
+    if chunk.occurred:  # the order of other keys is that of the mapping that they came from
+        by_key = dict(sorted(by_key.items()))
     parts, size = [list[int]()], 0
     for key, indexes in by_key.items():
         for index in indexes:

@@ -253,4 +253,4 @@ def stored_events(database: Database, since: int, until: int, limit: int) -> lis
         if size > _MAX_RESULT:
             raise RecordingError("That period has too many events.", hint="Try a shorter period.")
     newest.sort(key=itemgetter(0))
-    return sorted(decode_all(Event, map(itemgetter(1), newest[-limit:])), key=attrgetter("order"))
+    return sorted(values.decode_events(map(itemgetter(1), newest[-limit:])), key=attrgetter("order"))

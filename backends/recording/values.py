@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import math
+import zlib
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from itertools import chain
@@ -15,8 +16,9 @@ from operator import attrgetter
 from typing import Any, TypeVar, get_args, get_origin, get_type_hints
 
 import msgspec
+from msgspec.structs import replace
 
-from backends.model import Snapshot
+from backends.model import Event, Snapshot
 from backends.recording.errors import InvalidContent
 from backends.state.alarms import Alarm
 
@@ -66,6 +68,20 @@ def decode_all(kind: type[T], values: Iterable[bytes]) -> list[T]:
 
 def decode(kind: type[T], value: bytes) -> T:
     return decode_all(kind, (value,))[0]
+
+
+def encode_event(event: Event) -> tuple[bytes, bytes]:
+    """Returns a key that sorts the events of one service and one object together, and the value.
+
+    Events are most of a recording, so ``time`` is stored as 0 if ``time_nano`` implies it.
+    """
+    parts = (event.name.partition(".")[0], event.id)
+    key = b"".join(zlib.crc32(part.encode()).to_bytes(4)[:2] for part in parts)
+    return key, encode(replace(event, time=0.0) if event.time == event.time_nano / 1e9 else event)
+
+
+def decode_events(values: Iterable[bytes]) -> list[Event]:
+    return [event if event.time else replace(event, time=event.time_nano / 1e9) for event in decode_all(Event, values)]
 
 
 @cache

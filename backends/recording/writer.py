@@ -31,7 +31,7 @@ from backends.state.store import identity
 from backends.traffic.flow import Traffic
 
 #: Rows are merged after this many milliseconds, or bytes before compression.
-_MERGE_AFTER, _MERGE_SIZE = 600_000, 12 << 20
+_MERGE_AFTER, _MERGE_SIZE = 1_200_000, 12 << 20
 #: A key frame follows after this many milliseconds, or bytes of changes. Together they bound the cost of a jump.
 _KEY_FRAME_AFTER, _KEY_FRAME_SIZE = 3 * 3_600_000, 16 << 20
 #: Milliseconds by which the clock may step back before the recording starts over.
@@ -76,6 +76,7 @@ class RecordingWriter:
         self._stored: dict[str, dict[Any, tuple[bytes, bytes]]] = defaultdict(dict)
         """The encoded key and value of each of ``_objects``."""
         self._loads: dict[str, NodeLoad] = {}
+        self._taken = 0.0
         self._as_of: tuple[object, Mapping[Any, float]] = (None, {})
 
     def __enter__(self) -> Self:
@@ -174,8 +175,10 @@ class RecordingWriter:
     def _mappings(self, snapshot: Snapshot, alarms: Sequence[Alarm] | None) -> Iterator[tuple[str, Mapping[Any, Any]]]:
         if snapshot.as_of is not self._as_of[0]:  # the views need it only for services, and it changes with each event
             self._as_of = snapshot.as_of, {key: at for key, at in snapshot.as_of.items() if key[0] is Kind.SERVICE}
+        if abs(snapshot.taken - self._taken) >= 1:  # it also changes with each event
+            self._taken = snapshot.taken
         for stream in values.SCALARS:
-            yield stream, {"": getattr(snapshot, stream)}
+            yield stream, {"": self._taken if stream == "taken" else getattr(snapshot, stream)}
         for stream in values.MAPPINGS:
             if stream != values.ALARMS:
                 yield stream, self._as_of[1] if stream == "as_of" else getattr(snapshot, stream)
@@ -248,9 +251,9 @@ class RecordingWriter:
 
     def _add_events(self, events: Iterable[Event], time: int) -> None:
         for event in map(self._redacted, events):
-            value = encode(event)
+            key, value = values.encode_event(event)
             if identity(event) not in self._recorded_events and len(value) <= MAX_VALUE:
-                self._pending[values.EVENTS].add(encode(event.id), time, value)
+                self._pending[values.EVENTS].add(key, time, value)
                 self._pending[values.EVENTS].occurred.append(min(time, milliseconds(event.at)))
                 self._unmerged_size += len(value)
 

@@ -86,7 +86,8 @@ class _Simulation:
     def _event(self, at: float) -> Event:
         dice, self._number = self._number % 10, self._number + 1
         index = self._random.randrange(len(self._ids))
-        event = Event(time=at, time_nano=int(at * 1e9), node_id=self._snapshot.node_id)
+        nanoseconds = int(at * 1e9) + self._random.randrange(1000)
+        event = Event(time=nanoseconds / 1e9, time_nano=nanoseconds, node_id=self._snapshot.node_id)
         if dice == 9:
             service = self._maps["services"][self._random.choice(self._service_ids)]
             self._maps["services"][service.id] = replace(service, version=self._number, updated=at)
