@@ -47,7 +47,8 @@ _PIPE = _BY_SIGNAL + int(signal.SIGPIPE)
 _KINDS = {
     **dict.fromkeys(("top", "stats"), frozenset({Kind.CONTAINER, Kind.TASK})),
     **dict.fromkeys(("flows", "capture"), frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK})),
-    **dict.fromkeys(("events", "exec", "cp", "forward"), frozenset({Kind.CONTAINER})),
+    "events": frozenset({Kind.CONTAINER, Kind.NETWORK}),
+    **dict.fromkeys(("exec", "cp", "forward"), frozenset({Kind.CONTAINER})),
     **dict.fromkeys(("check", "plan", "do", "run", "recover", "compose"), frozenset[Kind]()),
     **dict.fromkeys(("revisions", *STACK_COMMANDS), frozenset[Kind]()),
     **dict.fromkeys(("record", "snapshot"), frozenset[Kind]()),

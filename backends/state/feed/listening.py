@@ -43,6 +43,8 @@ NO_EVENTS = "No events: the engine's event stream does not open; lists are polle
 _ENGINE_EVENT_LIMIT, _REMEMBERED = 256, 512
 #: Seconds by which the estimate of an engine's clock may be off.
 _CLOCK_ERROR = 1.0
+#: Seconds between the creation of the networks ``host`` and ``bridge`` when an engine starts for the first time.
+_FIRST_START = 5.0
 
 
 class EventListener:
@@ -241,7 +243,7 @@ class EventListener:
             self._replayed = None
 
     def _mark_engine_start(self) -> None:
-        """Marks a gap if the engine started during the period of the first replay: it has no events from before.
+        """Marks a gap if the engine was restarted during the period of the first replay: it has no events from before.
 
         The API does not report that time, but an engine creates its ``bridge`` network anew when it starts. With
         ``live-restore`` and running containers it does not, and the restart goes unmarked.
@@ -250,11 +252,12 @@ class EventListener:
         if self._history is None or snapshot.networks is self._networks:
             return
         self._networks = snapshot.networks
-        bridge = next((net for net in self._networks.values() if net.name == "bridge" and net.node_id == node_id), None)
-        self._knows_start, (since, opened) = bridge is not None, self._history
-        if bridge is not None and bridge.created is not None and since < bridge.created <= opened:
-            text = "the engine started: any earlier events of its containers are lost"
-            self._store.apply([Gap(since, bridge.created, node_id, text, "started")])
+        created = {net.name: net.created for net in self._networks.values() if net.node_id == node_id and net.created}
+        self._knows_start, (since, opened) = "bridge" in created, self._history
+        started = created.get("bridge", 0.0)
+        if since < started <= opened and started - created.get("host", 0.0) > _FIRST_START:
+            text = "engine restarted: the earlier events of its containers are lost"
+            self._store.apply([Gap(since, started, node_id, text, "restarted")])
 
     def _remember(self, events: Sequence[Event]) -> float | None:
         """Remembers ``events`` in order to spot duplicates after a reconnect.

@@ -161,8 +161,8 @@ class Gap(Struct, frozen=True):
     node_id: str = ""
     text: str = ""
     action: str = "gap"
-    """``overflow`` or ``started`` if the gap precedes dnet-tui's first connection: the engine's buffer was full, or
-    the engine started at ``end``.
+    """``overflow`` or ``restarted`` if the gap precedes dnet-tui's first connection: the engine's buffer was full, or
+    the engine was restarted at ``end``.
     """
 
 

@@ -122,9 +122,10 @@ async def test_a_full_buffer_begins_with_a_gap(engine: ScriptedEngine, count: in
         assert ("keeps only its last 256" in cluster.events.tail(400)[0].text) == bool(marks)
 
 
-@pytest.mark.parametrize(("age", "marks"), [(600, 1), (86_400, 0)])
-async def test_an_engine_that_started_recently_begins_with_a_gap(engine: ScriptedEngine, age: int, marks: int) -> None:
+@pytest.mark.parametrize(("installed", "age", "marks"), [(90_000, 600, 1), (90_000, 86_400, 0), (601, 600, 0)])
+async def test_a_recent_restart_leaves_a_gap(engine: ScriptedEngine, installed: int, age: int, marks: int) -> None:
+    engine.put(Network(id="h1", name="host", driver="host", node_id=NODE, created=START - installed))
     engine.put(Network(id="b1", name="bridge", driver="bridge", node_id=NODE, created=START - age))
     async with running(engine) as cluster:
         await engine.clock.advance(8.0)
-        assert [e.time for e in cluster.events.tail(400) if e.action == "started"] == [START - age] * marks
+        assert [e.time for e in cluster.events.tail(400) if e.action == "restarted"] == [START - age] * marks

@@ -28,7 +28,7 @@ from tui.text.span import joined, plain
 def chart_of(timeline: Timeline = NIGHT, *, width: int = 80, ascii: bool = False, at: float = NOW) -> LaneChart:
     return LaneChart(
         timeline=timeline,
-        lanes=lane_histories(timeline, timeline.incidents, lambda _: True),
+        lanes=lane_histories(timeline, timeline.incidents, lambda _: True, TimeWindow(NOW - 12 * HOUR, NOW)),
         window=TimeWindow(NOW - 12 * HOUR, NOW),
         at=at,
         width=width,
@@ -56,9 +56,9 @@ def zone(request: pytest.FixtureRequest) -> Iterator[None]:
 def test_each_state_has_its_own_shape_and_the_worst_lanes_come_first() -> None:
     assert list(lanes_of(chart_of(ascii=True)).items()) == [
         ("worker-1", "." * 15 + "-" * 15 + "x==" + "-" * 27),
+        ("shop_db", "." * 15 + "-" * 15 + "#" + "-" * 29),
         ("shop_queue", "." * 15 + "-" * 30 + "!====" + "-" * 10),
         ("shop_web", "." * 15 + "-" * 15 + "+" + "-" * 24 + "~----"),
-        ("shop_db", "." * 15 + "-" * 15 + "#" + "-" * 29),
         ("manager-1", "." * 15 + "-" * 45),
         ("worker-2", "?" * 60),
         ("idle", " " * 40 + "-" * 20),

@@ -63,15 +63,17 @@ class LaneHistory(Struct, frozen=True):
     def is_subject_of(self, incident: Incident) -> bool:
         return (incident.lanes or (CLUSTER,))[0] == self.lane.key
 
-    @property
-    def order(self) -> tuple[int, bool, str]:
-        """Lanes with incidents of their own come first, the worst on top. Affected lanes follow, then nodes."""
-        worst = min((rank(incident) if self.is_subject_of(incident) else 3 for incident in self.incidents), default=4)
-        return worst, self.lane.key.kind is not Kind.NODE, self.lane.name
+    def order(self, window: TimeWindow) -> tuple[int, bool, bool, str]:
+        """Lanes with incidents of their own in ``window`` come first, the worst on top, and then affected lanes."""
+        visible = (incident for incident in self.incidents if window.overlaps(incident.start, last_known(incident)))
+        worst = min((rank(incident) if self.is_subject_of(incident) else 3 for incident in visible), default=4)
+        if any(window.overlaps(*outage) for outage in self.lane.outages):
+            worst = min(worst, 1)
+        return worst, not self.incidents, self.lane.key.kind is not Kind.NODE, self.lane.name
 
 
 def lane_histories(
-    timeline: Timeline, incidents: Iterable[Incident], keeps: Callable[[Lane], bool]
+    timeline: Timeline, incidents: Iterable[Incident], keeps: Callable[[Lane], bool], window: TimeWindow
 ) -> list[LaneHistory]:
     """Returns the lanes of ``incidents``, and the other lanes for which ``keeps`` is true, in display order."""
     by_lane: defaultdict[Key, list[Incident]] = defaultdict(list)
@@ -90,7 +92,7 @@ def lane_histories(
         )
         for key, lane in lanes.items()
     ]
-    return sorted(histories, key=lambda history: history.order)
+    return sorted(histories, key=lambda history: history.order(window))
 
 
 def legend(cells: int, ascii: bool) -> list[Line]:

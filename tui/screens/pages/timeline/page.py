@@ -215,7 +215,7 @@ class TimelinePage(ListPage):
 
         before = len(self._histories)
         incidents = (row.incident for row in self.table.rows_shown)
-        self._histories = lane_histories(self._timeline, incidents, keeps) if self._timeline else ()
+        self._histories = lane_histories(self._timeline, incidents, keeps, self._window) if self._timeline else ()
         self._name_width = longest_name(self._histories)
         if len(self._histories) != before:
             self.relayout()
@@ -256,6 +256,7 @@ class TimelinePage(ListPage):
             self._at = max(row.incident.start, self.ui.timeline.since)
             if not self._window.overlaps(self._at, self._at):
                 self._show_period(self._window.shifted(self._at - self._window.end + self._window.span / 2))
+                self._select_lanes()
         self._show_lanes()
         chart, history = self._chart, self._history
         if self._describes_lane and chart is not None and history is not None:
@@ -381,6 +382,7 @@ class TimelinePage(ListPage):
         if self._shift(step * before.span / 2):
             self._at += self._window.start - before.start
             self._focus(self.lanes)
+            self._select_lanes()
             self._select(None, None)
 
     def _shift(self, seconds: float) -> bool:
@@ -396,6 +398,7 @@ class TimelinePage(ListPage):
         if window == self._window:
             self.ui.hint(f"the timeline shows at {'most' if step > 0 else 'least'} {duration(SPANS[-(step > 0)])}")
         self._show_period(window)
+        self._select_lanes()
         self.show_detail()
         self.show_rules()
 
