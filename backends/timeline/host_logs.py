@@ -43,6 +43,7 @@ END { flush() }
 """
 #: Arguments: the start and end of the period, its age in minutes, ``sudo -n`` or nothing, the directory of log files,
 #: the two filters, and ``_THIN``. Containers that log to the journal use another transport than the engine itself.
+#: A syslog file without a recent line may be one that nothing writes any more.
 _SCRIPT = f"""
 export LC_ALL=C PATH="$PATH:/usr/bin:/bin";
 since=$1 until=$2 minutes=$3 sudo=$4 logs=$5 thin=$8;
@@ -66,6 +67,7 @@ from_files() {{
       [ -z "$(find -L "$file" -mmin "-$minutes")" ] || recent="$recent $file";
     done;
     [ "$oldest" ] || continue;
+    [ "$recent" ] || [ $name = docker.log ] || continue;
     case $name in docker.log|kern.log) ;; *)
       for file in $files; do show "$file"; done | grep -aqE "$program" || continue;; esac;
     echo log "$log" file; printf "first %s" "$oldest"; echo;
@@ -85,7 +87,7 @@ read_log() {{
   fi;
 }};
 for as in "" "$sudo"; do start=$(journal | head -n 1 | cut -d " " -f 1); [ -z "$start" ] || break; done;
-read_log engine "$6" 190000 " (docker.)?dockerd[[:]" "docker.log daemon.log syslog messages"
+read_log engine "$6" 190000 " (docker.)?dockerd[^a-z]" "docker.log daemon.log syslog messages"
   _TRANSPORT=stdout SYSLOG_IDENTIFIER=dockerd SYSLOG_IDENTIFIER=docker.dockerd;
 read_log kernel "$7" 60000 " kernel: " "kern.log syslog messages" _TRANSPORT=kernel;
 echo end

@@ -61,7 +61,7 @@ _ENGINE_MESSAGES = tuple(
 _KERNEL_MESSAGES = tuple(
     (topic, re.compile(rf"(?:\[ *[\d.]+\] )?{pattern}"))
     for topic, pattern in (
-        (Topic.BOOT, r"Linux version \d"),
+        (Topic.BOOT, r"Linux version \d+\.\d"),
         (
             Topic.OOM_CONTEXT,
             r"oom-kill:constraint=(?P<constraint>\w+),.*?(?:oom_memcg=(?P<limited>[^,]*),)?"

@@ -1,0 +1,342 @@
+"""What the timeline concludes from its sources, and what it must not conclude."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from backends.change.run.journal import JournalEntry
+from backends.model import (
+    ClockOffset,
+    Container,
+    ContainerDetail,
+    EngineInfo,
+    Event,
+    Key,
+    Kind,
+    ManagerStatus,
+    Mode,
+    Node,
+    Service,
+    Snapshot,
+    Swarm,
+    SwarmMembership,
+    Task,
+    UpdateStatus,
+)
+from backends.timeline.folding import fold_timeline
+from backends.timeline.host_logs import HostLine, HostLog, HostReport
+from backends.timeline.incident import Timeline
+from backends.timeline.sources import NodeSources, Recorded, Sources, Unread
+
+#: The period is 1000 to 9000, and everything was created at 1.
+NOW = 9000.0
+CONTAINER = "c" * 64
+MANAGER = Node(
+    id="m", hostname="manager", role="manager", state="ready", created=1, updated=1, manager=ManagerStatus(leader=True)
+)
+WORKER = Node(id="w", hostname="worker", state="ready", created=1, updated=1)
+DB = Service(id="db", name="db", replicas=1, desired=1, created=1, updated=1)
+
+
+def task(id: str, created: float, state: str, since: float, **fields: Any) -> Task:
+    defaults = {"service_id": "db", "node_id": "w", "slot": 1, "container_id": id, "updated": since}
+    desired = "running" if state == "running" else "shutdown"
+    return Task(id=id, created=created, state=state, since=since, desired_state=desired, **defaults | fields)
+
+
+def failed(id: str, created: float, since: float, code: int, **fields: Any) -> Task:
+    return task(id, created, "failed", since, exit_code=code, error=f"task: non-zero exit ({code})", **fields)
+
+
+def event(at: float, type: str, action: str, id: str, **attributes: str) -> Event:
+    scope = "local" if type == "container" else "swarm"
+    dotted = {name.replace("_", "."): value for name, value in attributes.items()}
+    name = dotted.get("name", id)
+    return Event(
+        time=at, time_nano=int(at * 1e9), scope=scope, type=type, action=action, id=id, name=name, attributes=dotted
+    )
+
+
+def node(
+    *events: Event,
+    engine: dict[float, str] | None = None,
+    kernel: dict[float, str] | None = None,
+    boot: float = 0.5,
+    **fields: Any,
+) -> NodeSources:
+    def log(lines: dict[float, str] | None) -> HostLog:
+        return HostLog(
+            origin="journal", start=0.0, lines=tuple(HostLine(at=at, text=text) for at, text in (lines or {}).items())
+        )
+
+    host = HostReport(boot=boot, engine=log(engine), kernel=log(kernel))
+    return NodeSources(events=events, **{"host": host, "engine_start": 0.9, "first_start": 0.9} | fields)
+
+
+def fold(
+    *tasks: Task,
+    worker: NodeSources | Unread | None = None,
+    manager: NodeSources | None = None,
+    nodes: tuple[Node, ...] = (MANAGER, WORKER),
+    services: tuple[Service, ...] = (DB,),
+    ahead: float | None = None,
+    **fields: Any,
+) -> Timeline:
+    snapshot = Snapshot(
+        engine=EngineInfo(swarm=SwarmMembership(node_id="m", state="active", control_available=True)),
+        swarm=Swarm(id="swarm", created=1),
+        nodes={each.id: each for each in nodes},
+        services={each.id: each for each in services},
+        clocks={} if ahead is None else {"w": ClockOffset(ahead=ahead, error=0.01, at=NOW)},
+    )
+    read = {"m": manager or node(), "w": worker or node()}
+    return fold_timeline(Sources(since=1000, until=NOW, now=NOW, snapshot=snapshot, tasks=tasks, nodes=read, **fields))
+
+
+def summaries(timeline: Timeline) -> list[tuple[float, str]]:
+    return [(incident.start, incident.summary) for incident in timeline.incidents]
+
+
+def test_a_quiet_swarm_has_neither_incidents_nor_gaps() -> None:
+    timeline = fold(task("a", 1, "running", 2))
+
+    assert (timeline.incidents, timeline.gaps) == ((), ())
+    assert [lane.name for lane in timeline.lanes] == ["manager", "worker", "db"]
+
+
+@pytest.mark.parametrize("ahead", [0.0, 300.0, -300.0])
+def test_a_reboot_is_one_incident_with_its_effects_whatever_the_nodes_clock(ahead: float) -> None:
+    down, ready = (
+        event(at, "node", "update", "w", state_old=old, state_new=new)
+        for at, old, new in ((2000, "ready", "down"), (2060, "down", "ready"))
+    )
+    worker = node(engine={2050 + ahead: 'msg="Starting up"'}, boot=2030 + ahead, engine_start=2051 + ahead)
+    tasks = failed("a", 1, 2060 + ahead, 255), task("b", 2000, "running", 2048, node_id="m")
+
+    timeline = fold(*tasks, manager=node(down, ready), worker=worker, ahead=ahead)
+
+    assert summaries(timeline) == [
+        (2000, "worker rebooted; it was down for at least 60 s; 1 task moved; db was down for at least 48 s")
+    ]
+    assert [lane.outages for lane in timeline.lanes] == [(), ((2000, 2060),), ((2000, 2048),)]
+    assert 2030 in [seen.at for seen in timeline.incidents[0].evidence]
+
+
+def test_an_unreachable_nodes_clock_is_estimated_from_its_tasks() -> None:
+    tasks = failed("a", 1, 2600, 1, updated=2000), task("b", 2000, "running", 2605, updated=2005)
+
+    assert summaries(fold(*tasks, worker=Unread("no key"))) == [
+        (2000, "db failed on worker: exit 1; db was down for 5 s")
+    ]
+
+
+def test_exit_code_137_is_an_oom_kill_only_with_evidence() -> None:
+    tasks = failed("a", 1, 2000, 137, container_id=CONTAINER), task("b", 2000, "running", 2000.5)
+    cgroup = f"/system.slice/docker-{CONTAINER}.scope"
+    context = (
+        f"oom-kill:constraint=CONSTRAINT_NONE,nodemask=(null),global_oom,task_memcg={cgroup},task=java,pid=7,uid=0"
+    )
+    kernel = {1999.8: context, 1999.9: "Out of memory: Killed process 7 (java) total-vm:1kB"}
+
+    assert summaries(fold(*tasks)) == [(2000, "db failed on worker: exit 137, SIGKILL")]
+    assert summaries(fold(*tasks, worker=node(kernel=kernel))) == [
+        (2000, "db was OOM-killed on worker: worker ran out of memory")
+    ]
+
+
+def test_an_oom_kill_of_another_process_is_only_concurrent() -> None:
+    context = "oom-kill:constraint=CONSTRAINT_NONE,nodemask=(null),global_oom,task_memcg=/cron,task=backup,pid=7,uid=0"
+
+    timeline = fold(
+        failed("a", 1, 2000, 137), task("b", 2000, "running", 2000.5), worker=node(kernel={1999.9: context})
+    )
+
+    assert [(incident.title, incident.concurrent) for incident in timeline.incidents] == [
+        ("process backup was OOM-killed on worker", ("db failed on worker",)),
+        ("db failed on worker", ("process backup was OOM-killed on worker",)),
+    ]
+
+
+def test_a_nodes_update_time_alone_is_no_drain() -> None:
+    drained = replace(WORKER, availability="drain", updated=2000)
+    moved = task("a", 1, "shutdown", 2001), task("b", 2000, "running", 2001.5, node_id="m")
+
+    assert summaries(fold(nodes=(MANAGER, drained))) == []
+    assert summaries(fold(*moved, nodes=(MANAGER, drained), task_changes={"b": ()})) == [
+        (2000, "worker was drained; 1 task moved")
+    ]
+
+
+def test_tasks_that_left_a_node_are_not_blamed_on_anything() -> None:
+    moved = task("a", 1, "shutdown", 2001), task("b", 2000, "running", 2001.5, node_id="m")
+
+    assert [incident.kind for incident in fold(*moved, task_changes={"b": ()}).incidents] == ["tasks-moved"]
+    assert summaries(fold(*moved, task_changes={"b": ("env A 1 → 2",)})) == [(2000, "db was updated; env A 1 → 2")]
+    assert summaries(fold(*moved)) == []  # their specs were not compared
+
+
+def test_a_node_that_is_down_began_earlier_unless_something_dates_it() -> None:
+    down = replace(WORKER, state="down", message="heartbeat failure", updated=2000)
+
+    (incident,) = fold(nodes=(MANAGER, down), worker=Unread("timed out")).incidents
+
+    assert (incident.summary, incident.end, incident.started_earlier) == (
+        "worker is down: missed heartbeats",
+        None,
+        True,
+    )
+
+
+def test_a_crash_loop_with_pruned_history_has_a_lower_bound_and_a_gap() -> None:
+    tasks = [failed(f"t{number}", 2000 + 10 * number, 2010 + 10 * number, 1) for number in range(4)]
+
+    timeline = fold(*tasks, task("last", 2040, "running", 2045), worker=Unread("no key", "Add one."))
+
+    assert summaries(timeline) == [(2010, "db was in a crash loop: exit 1; failed at least 4 times")]
+    assert [(gap.lane, gap.source, gap.end, gap.reason) for gap in timeline.gaps] == [
+        (Key(Kind.SERVICE, "db"), "task history", 2000, "Swarm has removed older tasks from its history"),
+        (Key(Kind.NODE, "w"), "engine", NOW, "no key"),
+    ]
+
+
+def test_replicas_that_fail_together_once_are_no_loop() -> None:
+    tasks = [failed(f"t{slot}", 1, 2000 + slot, 1, slot=slot) for slot in range(1, 6)]
+
+    timeline = fold(*tasks, services=(replace(DB, replicas=5, desired=5),))
+
+    assert [(incident.kind, incident.count) for incident in timeline.incidents] == [("task-failed", 5)]
+
+
+def test_thinned_log_lines_count_the_failures_that_the_history_has_too_only_once() -> None:
+    lines = tuple(
+        HostLine(
+            at=at,
+            count=count,
+            text=f'msg="fatal task error" error="task: non-zero exit (1)" service.id=db task.id=t{at}',
+        )
+        for at, count in ((2000, 1), (2100, 10))
+    )
+    worker = node(host=HostReport(engine=HostLog(origin="file", start=0.0, lines=lines)))
+
+    (loop,) = fold(*(failed(f"t{at}", at - 10, at, 1) for at in (2080, 2090, 2100)), worker=worker).incidents
+
+    assert (loop.count, loop.effects) == (11, ("failed 11 times",))
+
+
+def test_routine_things_are_no_incidents() -> None:
+    job = replace(DB, id="job", name="job", mode=Mode.REPLICATED_JOB)
+    runs = [task(f"j{at}", at, "complete", at + 1, service_id="job", exit_code=0) for at in (2000, 2010, 2020)]
+    relay = [event(2000, "service", action, "r", name="dnet-tui-relay-1") for action in ("create", "remove")]
+    stopped = event(3000, "container", "kill", "s"), event(3001, "container", "die", "s", exitCode="1")
+    logged = {2001: 'msg="fatal task error" error="task: non-zero exit (4)" service.id=r task.id=x'}
+
+    assert summaries(fold(*runs, services=(job,), manager=node(*relay), worker=node(*stopped, engine=logged))) == []
+
+
+def test_a_leaders_rewrite_of_a_service_is_no_deploy() -> None:
+    rewritten, nodes = replace(DB, updated=2000), (replace(MANAGER, updated=2001), replace(WORKER, updated=2002))
+    changes = {"db": ("label tier a → b",)}
+
+    assert summaries(fold(services=(rewritten,), nodes=nodes, spec_changes=changes)) == []
+    assert summaries(fold(services=(rewritten,), spec_changes=changes)) == [(2000, "db was updated; label tier a → b")]
+
+
+def test_each_update_in_the_events_is_one_incident() -> None:
+    def update(at: float, **attributes: str) -> Event:
+        return event(at, "service", "update", "db", **attributes)
+
+    events = (
+        *(update(2000, image_old="db:1", image_new="db:2"), update(2000.1, updatestate_new="updating")),
+        update(2030, updatestate_new="completed"),
+        *(update(3000, image_old="db:2", image_new="db:3"), update(3000.1, updatestate_new="updating")),
+        update(3010, image_old="db:3", image_new="db:2", updatestate_new="rollback_started"),
+        update(3020, updatestate_new="rollback_completed"),
+    )
+    service = replace(DB, updated=3020, update=UpdateStatus(state="rollback_completed", started=3000.1, completed=3020))
+
+    timeline = fold(services=(service,), manager=node(*events))
+
+    assert summaries(timeline) == [
+        (2000, "db was updated; image db:1 → 2"),
+        (3000, "a deploy of db was rolled back; image db:2 → 3"),
+    ]
+    assert [incident.end for incident in timeline.incidents] == [2030, 3020]
+
+
+def test_the_journal_counts_only_what_was_applied_to_this_swarm() -> None:
+    def entry(line: str, outcome: str = "done", swarm: str = "swarm") -> JournalEntry:
+        return JournalEntry(2000, "default", line, outcome, id=line, swarm=swarm)
+
+    journal = (
+        entry("docker volume rm a"),
+        entry("docker volume rm b", "refused"),
+        entry("docker volume rm c", swarm="other"),
+    )
+
+    assert summaries(fold(journal=(*journal, entry("Swarm link: start")))) == [(2000, "docker volume rm a")]
+
+
+def test_a_restart_of_the_only_manager_is_no_change_of_the_leader() -> None:
+    logged = {
+        2000: "msg=\"Processing signal 'terminated'\"",
+        2005: 'msg="Starting up"',
+        2006: 'msg="leadership changed from not yet part of a raft cluster to m"',
+    }
+    manager = node(event(2006, "node", "update", "w", state_new="unknown"), engine=logged, engine_start=2005.5)
+    worker = node(engine={2003: 'msg="heartbeat to manager {m 10.0.0.1:2377} failed"'})
+
+    assert summaries(fold(manager=manager, worker=worker)) == [
+        (2000, "the engine of manager restarted: it was told to shut down")
+    ]
+
+
+def test_one_managers_log_does_not_prove_a_lost_quorum() -> None:
+    nodes = MANAGER, replace(WORKER, role="manager"), replace(WORKER, id="x", role="manager")
+    manager = node(
+        engine={
+            2000: 'msg="raft.node: a lost leader b at term 4"',
+            2100: 'msg="raft.node: a elected leader b at term 9"',
+        }
+    )
+
+    assert (
+        fold(nodes=nodes, manager=manager, worker=Unread("no key")).incidents[0].title
+        == "manager had no leader for 100 s"
+    )
+    assert fold(nodes=nodes, manager=manager).incidents[0].summary == "the swarm had no leader for 100 s: quorum lost"
+
+
+def test_a_stopped_container_is_an_incident_only_if_it_failed() -> None:
+    def stopped(name: str, code: int, **fields: Any) -> tuple[Container, ContainerDetail]:
+        return Container(id=name, name=name), ContainerDetail(
+            id=name, state="exited", exit_code=code, finished=2000, **fields
+        )
+
+    containers = stopped("a", 137), stopped("b", 137, oom_killed=True), stopped("c", 2), stopped("shell", 127, tty=True)
+
+    titles = {incident.title for incident in fold(worker=node(containers=containers)).incidents}
+
+    assert titles == {"b was OOM-killed on worker", "c failed on worker"}
+
+
+def test_a_recording_closes_the_gap_of_an_overflowed_buffer() -> None:
+    manager = node(*(event(8000 + number, "container", "exec_die", "c") for number in range(256)))
+
+    def gaps(**fields: Any) -> list[tuple[float, float]]:
+        return [(gap.start, gap.end) for gap in fold(manager=manager, **fields).gaps if gap.lane is None]
+
+    assert gaps() == [(1000, 8000)]
+    assert gaps(recorded=Recorded(spans=[(2000, 3000), (7000, NOW)])) == [(1000, 2000), (3000, 7000)]
+
+
+def test_secrets_in_errors_are_redacted_and_evidence_is_limited() -> None:
+    error = "cannot reach postgres://app:hunter2@db/shop"
+    tasks = [task(f"t{number}", 2000 + number, "rejected", 2001 + number, error=error) for number in range(500)]
+
+    (loop,) = fold(*tasks).incidents
+
+    assert "hunter2" not in repr(loop)
+    assert (loop.count, len(loop.evidence)) == (500, 41)

@@ -1,0 +1,159 @@
+"""The command that reads a node's logs, run by real shells on files that the tests write."""
+
+from __future__ import annotations
+
+import gzip
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from backends.errors import BadResponse
+from backends.timeline.host_logs import HostReport, log_command, parse_report
+from backends.timeline.log_messages import Topic, engine_message, kernel_message
+from backends.wire import rfc3339
+
+NOW = float(int(time.time()))
+HOST = os.uname().nodename
+_TOOLS = ("sh", "sed", "uname", "date", "grep", "awk", "tail", "head", "cut", "ls", "find", "cat", "gzip")
+
+
+@pytest.fixture(params=["system", "busybox"])
+def tools(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
+    """A directory for ``PATH``, whose ``journalctl`` has no entries."""
+    directory = tmp_path / "bin"
+    directory.mkdir()
+    for name in _TOOLS:
+        program = shutil.which("busybox" if request.param == "busybox" else name)
+        if program is None:
+            pytest.skip(f"needs {request.param}")
+        (directory / name).symlink_to(program)
+    (directory / "journalctl").symlink_to(shutil.which("true") or "")
+    (tmp_path / "log").mkdir()
+    return directory
+
+
+def read(tools: Path, files: dict[str, list[str]]) -> HostReport:
+    """Reads the last 12 hours from ``files``, which are oldest first."""
+    for age, (name, lines) in enumerate(reversed(files.items())):
+        path, data = tools.parent / "log" / name, "".join(f"{line}\n" for line in lines).encode()
+        path.write_bytes(gzip.compress(data) if name.endswith(".gz") else data)
+        os.utime(path, (NOW - age, NOW - age))
+    command = log_command(NOW - 43_200, NOW, NOW, sudo=False, directory=str(tools.parent / "log"))
+    done = subprocess.run([tools / "sh", "-c", command], env={"PATH": str(tools), "TZ": "XXX-2"}, capture_output=True)
+    assert len(done.stdout) < 256 * 1024
+    return parse_report(done.stdout, NOW)
+
+
+def engine(at: float, rest: str) -> str:
+    return f'time="{rfc3339.render(at)}" level=info {rest}'
+
+
+def syslog(at: float, program: str, text: str, host: str = HOST) -> str:
+    return f"{time.strftime('%b %e %H:%M:%S', time.gmtime(at + 7200))} {host} {program}: {text}"
+
+
+def crash(at: float, service: str = "web") -> str:
+    return engine(at, f'msg="fatal task error" error="task: non-zero exit (1)" service.id={service} task.id=t{at:.0f}')
+
+
+def test_rotated_syslog_files_are_read_in_the_nodes_time_zone(tools: Path) -> None:
+    report = read(
+        tools,
+        {
+            "syslog.2.gz": [
+                syslog(NOW - 9000, "cron[1]", "hello"),
+                syslog(NOW - 8000, "kernel", "[ 0.0] Linux version 6.1"),
+            ],
+            "syslog.1": [syslog(NOW - 7000, "dockerd[7]", engine(NOW - 7000.5, 'msg="Starting up"'))],
+            "syslog": [syslog(NOW - 60, "dockerd[7]", engine(NOW - 60, 'msg="API listen on /run/docker.sock"'))],
+        },
+    )
+
+    assert (report.engine.origin, report.engine.start, report.engine.truncated) == ("file", NOW - 9000, False)
+    assert [line.at for line in report.engine.lines] == [NOW - 7000.5]
+    assert [(line.at, line.text) for line in report.kernel.lines] == [(NOW - 8000, "[ 0.0] Linux version 6.1")]
+    assert report.boot is not None
+
+
+def test_lines_of_other_machines_and_programs_are_ignored(tools: Path) -> None:
+    start = engine(NOW - 50, 'msg="Starting up"')
+    lines = [syslog(NOW - 50, "dockerd[7]", start, host="elsewhere"), syslog(NOW - 50, "3f2a9c[7]", start)]
+
+    assert (
+        read(tools, {"messages": [*lines, syslog(NOW - 40, "web[7]", "kernel: Killed process 1 (x)")]}).engine.lines
+        == ()
+    )
+
+
+def test_a_missing_log_is_not_an_empty_one(tools: Path) -> None:
+    report = read(tools, {"syslog": [syslog(NOW - 50, "cron[1]", "hello")]})
+
+    assert (report.engine.start, report.kernel.start) == (None, None)
+
+
+def test_a_night_long_crash_loop_is_thinned_but_counted(tools: Path) -> None:
+    crashes = [crash(NOW - 43_000 + 6 * number) for number in range(7000)]
+
+    log = read(tools, {"docker.log": [engine(NOW - 43_100, 'msg="Starting up"'), *crashes]}).engine
+
+    assert not log.truncated
+    assert sum(line.count for line in log.lines) == 7001
+    assert len(log.lines) < 200
+    assert log.lines[-1].text == crashes[-1]
+
+
+def test_too_much_output_is_cut_at_its_old_end(tools: Path) -> None:
+    log = read(tools, {"docker.log": [crash(NOW - 5000 + number, f"s{number}") for number in range(4000)]}).engine
+
+    assert log.truncated
+    assert NOW - 5000 < log.start == log.lines[0].at
+    assert log.lines[-1].at == NOW - 1001
+
+
+def test_a_long_error_keeps_its_ids(tools: Path) -> None:
+    line = engine(NOW, f'msg="fatal task error" error="{"x y " * 900}" module=node service.id=web task.id=t1')
+
+    message = engine_message(read(tools, {"docker.log": [line]}).engine.lines[0].text)
+
+    assert message is not None
+    assert (message.fields["service.id"], message.fields["task.id"]) == ("web", "t1")
+
+
+def test_the_engines_json_format_is_read(tools: Path) -> None:
+    line = f'{{"error":"exit \\"1\\"","level":"error","msg":"fatal task error","time":"{rfc3339.render(NOW)}"}}'
+
+    (logged,) = read(tools, {"docker.log": [line]}).engine.lines
+    message = engine_message(logged.text)
+
+    assert message is not None
+    assert (logged.at, message.topic, message.fields["error"]) == (NOW, Topic.TASK_ERROR, 'exit "1"')
+
+
+@pytest.mark.parametrize("output", [b"", b"sh: not found\n", b"dnet-tui-logs 1\nboot 17\n\xff"])
+def test_an_unfinished_command_is_an_error(output: bytes) -> None:
+    with pytest.raises(BadResponse):
+        parse_report(output, NOW)
+
+
+@pytest.mark.parametrize(
+    ("line", "topic"),
+    [
+        ('level=error msg="pull failed" error="write /var/lib/docker/x: no space left on device"', Topic.NO_SPACE),
+        ('level=error msg="start failed" error="mkdir /sys/fs/cgroup/memory/x: no space left on device"', None),
+        ('level=error msg="exec failed" error="said msg=\\"Starting up\\""', None),
+        ("level=info msg=\"Processing signal 'hangup'\"", None),
+    ],
+)
+def test_engine_messages(line: str, topic: Topic | None) -> None:
+    message = engine_message(line)
+
+    assert (message and message.topic) == topic
+
+
+def test_a_process_name_cannot_pose_as_a_kernel_message() -> None:
+    assert kernel_message("Linux version 6[12]: segfault at 0") is None
+    assert kernel_message("audit: comm=Killed process 1 (x)") is None
