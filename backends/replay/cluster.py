@@ -25,7 +25,7 @@ from backends.api import (
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError
 from backends.model import Changes, Event, Key, NetworkCheckFault, Snapshot
-from backends.replay.moment import Moment, NotRecorded, TimeStep, read_moment, read_state
+from backends.replay.moment import NotRecorded, ReplayedMoment, TimeStep, read_moment, read_state
 from backends.replay.periods import Spans
 from backends.state.store import Store
 from backends.traffic.connections import ConnectionTable
@@ -83,7 +83,7 @@ class ReplayedEvents:
 class ReplayedTraffic(ConnectionTable):
     """The connections at the replayed time."""
 
-    def __init__(self, moment: Moment) -> None:
+    def __init__(self, moment: ReplayedMoment) -> None:
         super().__init__()
         self._moment = moment
 
@@ -98,7 +98,7 @@ class ReplayCluster:
     nodes = None
     request_stats = RequestStats()
 
-    def __init__(self, recording: RecordedHistory, moment: Moment, *, is_file: bool = False) -> None:
+    def __init__(self, recording: RecordedHistory, moment: ReplayedMoment, *, is_file: bool = False) -> None:
         self._recording, self.is_file = recording, is_file
         self._reader = ThreadPoolExecutor(1, "replay")
         self._store = Store()
@@ -118,7 +118,7 @@ class ReplayCluster:
     def clock(self) -> float:
         return self.moment.at
 
-    async def move(self, at: float, steps: Sequence[TimeStep] = ()) -> Moment:
+    async def move(self, at: float, steps: Sequence[TimeStep] = ()) -> ReplayedMoment:
         """Moves to ``at``, and from there by ``steps``. If that raises ``BackendError``, the cluster has not moved.
 
         Everything changes at once, so listeners are not notified: the caller redraws.
@@ -127,7 +127,7 @@ class ReplayCluster:
         self._show(await self._read(lambda recording: read_moment(recording, at, steps, graphs)))
         return self.moment
 
-    def _show(self, moment: Moment) -> None:
+    def _show(self, moment: ReplayedMoment) -> None:
         self.moment, self.traffic = moment, ReplayedTraffic(moment)
         self._histories = dict(moment.histories)
         self._graphs: dict[str, None] = {}

@@ -36,7 +36,7 @@ class TimeStep:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Moment:
+class ReplayedMoment:
     """The cluster at the recorded time ``at``."""
 
     at: float
@@ -61,7 +61,7 @@ def recorded_spans(recording: RecordedHistory) -> Spans:
 
 def read_moment(
     recording: RecordedHistory, at: float, steps: Sequence[TimeStep] = (), graphs: Iterable[str] = ()
-) -> Moment:
+) -> ReplayedMoment:
     """Reads the recorded time nearest to ``at``, or the one that ``steps`` lead to from there. Blocks."""
     spans = recorded_spans(recording)
     wanted, at = at, nearest_recorded(spans, at)
@@ -69,7 +69,7 @@ def read_moment(
         target = recording.adjacent_event(at, step.events) if step.events else at + step.seconds
         wanted = at if target is None else target
         at = nearest_recorded(spans, wanted, 1 if wanted > at else -1)
-    return Moment(
+    return ReplayedMoment(
         at=at,
         wanted=wanted,
         spans=spans,

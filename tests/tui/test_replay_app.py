@@ -73,7 +73,7 @@ def night(tmp_path_factory: pytest.TempPathFactory) -> Night:
         writer.write_traffic(demo.traffic_at(NOW, False), by_task=False)
         for task in night.state.tasks.values():
             if task.failed:
-                writer.write_last_lines(task.id, ["its last words"])
+                writer.write_last_lines(task.id, ["cannot open database"])
         writer.write(GAP_START, night.state)
         writer.interrupt()
         writer.write(GAP_END, night.state)
@@ -218,7 +218,7 @@ async def test_held_keys_are_taken_together_off_the_event_loop(night: Night, mon
 async def test_views_show_what_was_recorded(night: Night) -> None:
     async with run(live_app(night)) as s:
         s.app.workspace.replay_at(DEPLOY + 1, night.service("shop_worker"))
-        await s.see("its last words")
+        await s.see("cannot open database")
         assert "shop_postgres" in await s.go(Location("traffic"))
         s.app.workspace.go(Location("help"))
         await s.see("previous, next event")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, LinkState, Snapshot, Task
 from backends.replay.cluster import ReplayCluster
-from backends.replay.moment import Moment, NotRecorded, TimeStep, read_moment, recorded_spans
+from backends.replay.moment import NotRecorded, ReplayedMoment, TimeStep, read_moment, recorded_spans
 from backends.replay.periods import around, resolve_time
 from backends.state.alarms import RULES, Alarms, Rule
 from tui.actions.replay.refusals import VIEWS_REFUSED
@@ -38,6 +38,8 @@ STEPS = {
 _MAX_STEPS = 20
 #: Seconds to wait for the engine, whose ID names the recording.
 _CONNECT_TIMEOUT = 30.0
+#: The views that span a period. A replay that starts from one of them opens the Overview.
+_TIMELINE = ("timeline", "incident")
 #: The kinds that the live cluster must load for the list of differences.
 _COMPARED = frozenset({Kind.CONTAINER, Kind.CONFIG, Kind.SECRET})
 
@@ -120,9 +122,9 @@ def _start_location(shown: Location, snapshot: Snapshot, key: Key | None) -> Loc
     """Returns the row of ``key`` if given, else the view on screen or the nearest one that a replay has."""
     if key is not None and (view := f"{key.kind.value}s") in {spec.id for spec in LISTS}:
         return Location(view, cursor=key if key.id in getattr(snapshot, view) else None)
-    if key is None and shown.view not in {*VIEWS_REFUSED, "timeline", "contexts", "help"}:
+    if key is None and shown.view not in {*VIEWS_REFUSED, *_TIMELINE, "contexts", "help"}:
         return _portable(shown)
-    if key is None and shown.scope and shown.view != "timeline":
+    if key is None and shown.scope and shown.view not in _TIMELINE:
         return _start_location(shown, snapshot, shown.scope[-1])
     return Location("overview")
 
@@ -132,7 +134,7 @@ def _portable(location: Location) -> Location:
     return replace(location, cursor=None) if location.view == "events" else location
 
 
-def describe_miss(moment: Moment) -> str:
+def describe_miss(moment: ReplayedMoment) -> str:
     """Says that the wanted time was not recorded, and which is shown instead; empty if it was recorded."""
     if moment.at == moment.wanted:
         return ""
@@ -203,7 +205,7 @@ class ReplayControls:
             if steps:
                 workspace.hint(_describe_step(moment, before, steps[-1]))
                 continue
-            if target is not None and (target[1] is not None or workspace.nav.location.view == "timeline"):
+            if target is not None and (target[1] is not None or workspace.nav.location.view in _TIMELINE):
                 workspace.go(_start_location(workspace.pages.location, moment.snapshot, target[1]))
             self.report_miss()
 
@@ -216,7 +218,7 @@ class ReplayControls:
         shown, left = workspace.pages.location, live.nav.location.view
         workspace.app.clusters.close_replay(workspace, live)
         # The timeline, a form or a log waits where the user left it.
-        if left not in {*VIEWS_REFUSED, "timeline"} and shown.view not in PAGE_IDS - {"describe", "why"}:
+        if left not in {*VIEWS_REFUSED, *_TIMELINE} and shown.view not in PAGE_IDS - {"describe", "why"}:
             live.go(_portable(shown), replace=shown.view == left)
 
     # The other side of the differences
@@ -251,7 +253,7 @@ class ReplayControls:
         return stop
 
 
-def _describe_step(moment: Moment, before: float, step: TimeStep) -> str:
+def _describe_step(moment: ReplayedMoment, before: float, step: TimeStep) -> str:
     """Returns a note on a step that did not go as far as usual, or crossed a gap."""
     forwards = step.events + step.seconds > 0
     if step.events and moment.at == before:

@@ -89,6 +89,7 @@ def test_help_starts_with_the_focused_list() -> None:
         "Panes",
         "List",
         "Program",
+        "Replay",
         "Filter",
         "Dock, after ^]",
         "Symbols",
