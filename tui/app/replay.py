@@ -39,7 +39,7 @@ _MAX_STEPS = 20
 #: Seconds to wait for the engine, whose ID names the recording.
 _CONNECT_TIMEOUT = 30.0
 #: The views that span a period. A replay that starts from one of them opens the Overview.
-_TIMELINE = ("timeline", "incident")
+_TIMELINE = ("timeline", "incident", "gaps")
 #: The kinds that the live cluster must load for the list of differences.
 _COMPARED = frozenset({Kind.CONTAINER, Kind.CONFIG, Kind.SECRET})
 
