@@ -6,10 +6,13 @@ import math
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress
+from typing import TypeVar
 
 import msgspec
 
 from backends.recording.errors import InvalidContent
+
+T = TypeVar("T")
 
 #: Most bytes of one value. The largest real ones are networks with thousands of endpoints.
 MAX_VALUE = 4 << 20
@@ -48,7 +51,10 @@ class Chunk(msgspec.Struct):
         return sum(map(len, self.values)) + sum(map(len, self.keys)) + _ENTRY_OVERHEAD * len(self.keys)
 
     def select(self, indexes: Sequence[int]) -> Chunk:
-        return Chunk(*([column[index] for index in indexes] if column else [] for column in _columns(self)))
+        def of(column: list[T]) -> list[T]:
+            return [column[index] for index in indexes] if column else []
+
+        return Chunk(of(self.keys), of(self.times), of(self.values), of(self.occurred))
 
     def between(self, since: int, until: int) -> Chunk:
         """Returns the entries of a period, including both ends."""
@@ -57,10 +63,6 @@ class Chunk(msgspec.Struct):
     def known_at(self, time: int) -> Iterator[tuple[bytes, bytes]]:
         """Yields the (key, value) pairs that were recorded at or before ``time``."""
         return compress(zip(self.keys, self.values, strict=True), map(time.__ge__, self.times))
-
-
-def _columns(chunk: Chunk) -> tuple[list[bytes], list[int], list[bytes], list[int]]:
-    return chunk.keys, chunk.times, chunk.values, chunk.occurred
 
 
 def joined(chunks: Iterable[Chunk]) -> Chunk:

@@ -185,7 +185,7 @@ class Database:
 
     def times(self, statement: str, *parameters: object) -> list[tuple[int, ...]]:
         """Runs a query whose columns are all times, and checks them."""
-        rows = []
+        rows: list[tuple[int, ...]] = []
         for row in self._sql.execute(statement, parameters):
             if len(rows) > _MAX_ROWS or not all(isinstance(at, int) and 0 <= at <= MAX_TIME for at in row):
                 raise InvalidContent("a time is out of range")

@@ -45,7 +45,7 @@ _RETRY_DELAY = 5.0
 _MAX_MOMENTS = 100
 
 
-class _Moment(NamedTuple):
+class _Captured(NamedTuple):
     at: float
     snapshot: Snapshot | None
     """``None`` starts a gap."""
@@ -54,13 +54,13 @@ class _Moment(NamedTuple):
 
 
 @dataclass(slots=True)
-class _Batch:
-    moments: list[_Moment] = field(default_factory=list)
+class _Commit:
+    moments: list[_Captured] = field(default_factory=list)
     traffic: dict[bool, Traffic] = field(default_factory=dict)
     logs: list[tuple[str, Sequence[str], Sequence[str]]] = field(default_factory=list)
 
 
-class Recorder:
+class ClusterRecorder:
     """Records a cluster.
 
     ``on_start`` receives the file once it is locked, and again if the engine joins or leaves a swarm. From then on, the
@@ -83,7 +83,7 @@ class Recorder:
         self._cluster, self._folder, self._name, self._limits = cluster, state_folder, name, limits
         self._on_start, self._on_notice, self._interval = on_start, on_notice, commit_interval
         self._alarms = Alarms(rules=rules)
-        self._batch = _Batch()
+        self._batch = _Commit()
         self._seen_events = self._alarm_events = 0
         self._captured_at = 0.0
         """When the last moment was captured; 0 during a gap."""
@@ -132,7 +132,7 @@ class Recorder:
                     link_managers(path, snapshot)
                     linked = snapshot.nodes
                 self._sample()
-                batch, self._batch = self._batch, _Batch()
+                batch, self._batch = self._batch, _Commit()
                 if notice := await asyncio.shield(loop.run_in_executor(thread, self._store, batch)):
                     self._on_notice(notice)
                 try:
@@ -140,7 +140,7 @@ class Recorder:
                 except asyncio.CancelledError:
                     self._capture()
                     raise
-        self._batch = _Batch()
+        self._batch = _Commit()
 
     def _on_changes(self, _: Changes) -> None:
         self._capture()
@@ -149,7 +149,7 @@ class Recorder:
         snapshot, now, moments = self._cluster.snapshot, time.time(), self._batch.moments
         is_live = snapshot.link.state is LinkState.LIVE
         if self._captured_at and (not is_live or now - self._captured_at > _MAX_PAUSE):
-            moments.append(_Moment(now, None))
+            moments.append(_Captured(now, None))
         self._captured_at = now if is_live else 0.0
         if not is_live:
             return  # the events wait in the cluster's log
@@ -158,7 +158,7 @@ class Recorder:
         last = moments[-1] if moments else None
         if last and last.snapshot and (last.at // RESOLUTION == now // RESOLUTION or len(moments) > _MAX_MOMENTS):
             events, alarms = [*moments.pop().events, *events], last.alarms if alarms is None else alarms
-        moments.append(_Moment(now, snapshot, events, alarms))
+        moments.append(_Captured(now, snapshot, events, alarms))
 
     def _sample(self) -> None:
         """Captures the present, with the alarms and connections, which are too costly to compute for each change."""
@@ -180,7 +180,7 @@ class Recorder:
         loop.call_soon_threadsafe(self._on_notice, text)
 
     def _open(self, path: Path, report: Callable[[str], None]) -> None:
-        self._close(_Batch())
+        self._close(_Commit())
         self._writer = RecordingWriter(path, self._name, self._limits, report=report)
         try:
             self._writer.open()
@@ -189,7 +189,7 @@ class Recorder:
         except RecordingError:
             pass  # the first write tries again, and reports it
 
-    def _store(self, batch: _Batch) -> str:
+    def _store(self, batch: _Commit) -> str:
         """Writes and commits a batch. Returns a message if writing has begun or ceased to fail."""
         writer, before = self._writer, self._problem
         if writer is None:
@@ -214,7 +214,7 @@ class Recorder:
             self._problem = "" if batch.moments else before
         return "" if self._problem == before else self._problem or f"Recording to {writer.path} has resumed."
 
-    def _close(self, batch: _Batch) -> None:
+    def _close(self, batch: _Commit) -> None:
         if self._writer is not None:
             self._store(batch)
             with contextlib.suppress(RecordingError):

@@ -93,7 +93,7 @@ def _check(values: Sequence[Any]) -> int:
     """Checks all numbers in ``values``, one field at a time, which is fast. Returns the number of objects."""
     count, kinds = 0, set(map(type, values))
     for kind in kinds:
-        group = values if len(kinds) == 1 else [value for value in values if type(value) is kind]
+        group: Sequence[Any] = values if len(kinds) == 1 else [value for value in values if type(value) is kind]
         if kind is float or kind is int:
             if max(map(abs, group)) > (MAX_FLOAT if kind is float else MAX_INT) or math.isnan(sum(group)):
                 raise InvalidContent("a number is out of range")

@@ -59,7 +59,7 @@ cd sqlite
 ./configure --disable-tcl
 make sqlite3.c
 # Recordings from other people are opened with it, so it has no extensions.
-gcc -c -O2 -fPIC -DSQLITE_OMIT_LOAD_EXTENSION -DSQLITE_TRUSTED_SCHEMA=0 -DSQLITE_DQS=0 sqlite3.c
+gcc -c -O2 -fPIC -DSQLITE_OMIT_LOAD_EXTENSION sqlite3.c
 ar rcs /build/lib/libsqlite3.a sqlite3.o
 install -m 644 sqlite3.h /build/include/
 license sqlite "$(version)" debian/copyright

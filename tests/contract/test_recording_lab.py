@@ -17,7 +17,7 @@ from backends.model import Snapshot
 from backends.recording.export import export_period
 from backends.recording.limits import RecordingLimits
 from backends.recording.location import recording_path
-from backends.recording.recorder import RECORDED, RESOLUTION, Recorder
+from backends.recording.recorder import RECORDED, RESOLUTION, ClusterRecorder
 from tests.contract.test_swarm_lab import id_of, live, until
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
@@ -79,7 +79,7 @@ async def test_the_replayed_state_equals_what_was_live(lab: Lab, tmp_path: Path,
     async with opened(lab, interest=RECORDED) as (cluster, _):
         await until(lambda: live(cluster, "worker1", "worker2"), "both workers")
         path = recording_path(tmp_path, cluster.snapshot)
-        recorder = asyncio.create_task(Recorder(cluster, tmp_path, "lab", RecordingLimits()).run())
+        recorder = asyncio.create_task(ClusterRecorder(cluster, tmp_path, "lab", RecordingLimits()).run())
         cluster.subscribe(lambda _: moments.append((time.time(), cluster.snapshot)))
 
         def has_log_lines() -> bool:

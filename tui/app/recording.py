@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from backends import folders
 from backends.recording.errors import RecordingError, RecordingLocked
 from backends.recording.limits import RecordingLimits
-from backends.recording.recorder import RECORDED, Recorder
+from backends.recording.recorder import RECORDED, ClusterRecorder
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
@@ -27,7 +27,7 @@ async def record_while_open(workspace: Workspace, settings: RecordSettings) -> N
         workspace.watch_soon()
 
     while True:
-        recorder = Recorder(
+        recorder = ClusterRecorder(
             workspace.cluster,
             Path(folders.state()),
             workspace.session.context,

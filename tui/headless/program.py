@@ -158,6 +158,8 @@ def _module(args: Arguments) -> str:
         return "execute.exec_nodes" if args.nodes else "execute.exec_all"
     if args.command in ("exec", "run"):
         return f"execute.{args.command}"
+    if args.command in ("record", "snapshot"):
+        return f"recording.{args.command}"
     if args.command == "timeline":
         return "timeline.command"
     if args.command in ("top", "stats"):

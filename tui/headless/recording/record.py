@@ -11,7 +11,7 @@ from backends.cluster_api import Cluster
 from backends.errors import PermissionRefused
 from backends.model import Kind, LinkState
 from backends.recording.limits import RecordingLimits
-from backends.recording.recorder import RECORDED, Recorder
+from backends.recording.recorder import RECORDED, ClusterRecorder
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster, RequiredData, skipped_nodes
@@ -40,7 +40,7 @@ async def run(connection: ConnectedCluster, _: Arguments) -> int:
             f"to {folders.abbreviate(str(path))}; keeping {age}, in at most {limits.size // 10**6} MB"
         )
 
-    recorder = Recorder(
+    recorder = ClusterRecorder(
         cluster,
         Path(folders.state()),
         connection.context,

@@ -1,0 +1,1 @@
+"""``dnet-tui record`` and ``dnet-tui snapshot``."""
