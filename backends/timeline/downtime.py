@@ -91,8 +91,8 @@ def _running(past: Past, task: Task, gone_by: float) -> _Run | None:
     if task.is_over and (not task.container_id or task.error.startswith("starting container failed")):
         return None
     start = past.starts.get(task.id, task.created)
-    end = (task.since or math.inf) if task.is_over else math.inf
-    return _Run(start, min(end, gone_by), task.id in past.starts, end <= gone_by)
+    end = past.ended(task) if task.is_over else math.inf
+    return _Run(start, min(end, gone_by), task.id in past.starts, end <= gone_by and end == task.since)
 
 
 def _between(runs: Sequence[_Run], should_run: bool) -> Iterator[Downtime]:

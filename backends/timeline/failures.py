@@ -119,7 +119,7 @@ class _FailureCollector:
             service = past.services.get(task.service_id)
             has_exited = task.state == "complete" and service is not None and not service.is_job
             if (task.state in ("failed", "rejected") or has_exited) and _CANCELLED not in task.error:
-                failure = self._new_of_task(task, task.since)
+                failure = self._new_of_task(task, past.ended(task))
                 failure.is_expected = has_exited and not self._ended_early(task)
                 failure.exit_code = task.exit_code
                 _set_error(failure, task.error)
@@ -133,7 +133,7 @@ class _FailureCollector:
                 self._of_container[task.container_id].append(failure)
 
     def _ended_early(self, task: Task) -> bool:
-        policy, life = self._past.services[task.service_id].restart, (task.since or 0.0) - (task.created or 0.0)
+        policy, life = self._past.services[task.service_id].restart, self._past.ended(task) - (task.created or 0.0)
         return policy.condition == "any" and policy.delay < _SHORT_LIFE and life < _SHORT_LIFE
 
     def add_task_errors(self) -> None:

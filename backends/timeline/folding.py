@@ -175,6 +175,7 @@ def _lanes(
         else container_names.get(key) or past.names.get(key) or key.id[:12]
         for key in keys
     }
+    creations = {event.id: event.at for event in past.events["service"] if event.action == "create"}
     order = (Kind.NODE, Kind.SERVICE, Kind.CONTAINER)
     for key in sorted(keys, key=lambda key: (order.index(key.kind), names[key], key.id)):
         item = past.nodes.get(key.id) or past.services.get(key.id)
@@ -182,6 +183,6 @@ def _lanes(
         yield Lane(
             key=key,
             name=names[key],
-            created=past.swarm_time(item.created) if item is not None else None,
+            created=past.swarm_time(item.created) if item is not None else creations.get(key.id),
             outages=tuple((start, end) for start, end in periods if start < end),
         )

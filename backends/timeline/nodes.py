@@ -12,9 +12,10 @@ from backends.state.severity import Severity
 from backends.state.wording import listing, plural
 from backends.timeline.crashes import evidence_of
 from backends.timeline.failures import Failure
+from backends.timeline.gaps import events_start
 from backends.timeline.incident import Incident, IncidentKind, Observation
 from backends.timeline.log_messages import Topic
-from backends.timeline.past import RECORDING, TOLERANCE, Past, runs, seconds_text
+from backends.timeline.past import RECORDING, TASK_HISTORY, TOLERANCE, Past, runs, seconds_text
 
 #: Seconds that Swarm may take to notice that a node is gone, and that a node may take to report after its return.
 _NOTICE, _RETURN = 30.0, 30.0
@@ -60,11 +61,10 @@ def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list
     by_node = {}
     for node_id in dict.fromkeys((*past.sources.nodes, *past.nodes, *changes)):
         of_node = _from_states(past, node_id, changes.get(node_id, []))
-        restarts = list(_restarts(past, node_id))
-        _add_evictions(past, node_id, of_node, restarts)
+        _add_evictions(past, node_id, of_node)
         _add_returns(past, node_id, of_node)
         _add_current_state(past, node_id, of_node)
-        for restart in restarts:
+        for restart in (_restarts if node_id in past.read else _restarts_in_tasks)(past, node_id):
             _add_restart(restart, of_node)
         by_node[node_id] = of_node
     managers = [by_node[id] for id, node in past.nodes.items() if node.role == "manager"]
@@ -137,15 +137,22 @@ def _evicted(past: Past, node_id: str) -> Iterator[tuple[float, Task]]:
             yield new.created, task
 
 
-def _add_evictions(past: Past, node_id: str, episodes: list[Episode], restarts: Sequence[Episode]) -> None:
+def _was_found_dead(task: Task) -> bool:
+    """Returns whether a task ended the way that those do whose engine was stopped or killed."""
+    return task.state == "failed" and (task.exit_code == _FOUND_DEAD or task.error.startswith("No such container"))
+
+
+def _add_evictions(past: Past, node_id: str, episodes: list[Episode]) -> None:
     """Assigns moved tasks to episodes, and adds the episodes of which nothing else is left."""
     for run in runs(_evicted(past, node_id), lambda eviction: eviction[0], 0.5):
         at, tasks = run[0][0], [task for _, task in run]
-        during = (each for each in episodes if each.includes(at, _NOTICE if each.down else TOLERANCE))
+        # Otherwise they may have failed by themselves, and a restart has only renewed the time in their status.
+        is_certain = any(task.state not in ("failed", "complete") or _was_found_dead(task) for task in tasks)
+        during = (each for each in episodes if each.includes(at, _NOTICE if each.down and is_certain else TOLERANCE))
         episode = min(during, key=lambda each: abs(each.start - at), default=None)
         if episode is None:
             is_same_spec = any(past.successors[task.id].id in past.sources.task_changes for task in tasks)
-            episode = _inferred(past, node_id, at, tasks, restarts) if is_same_spec else None
+            episode = _inferred(past, node_id, at, tasks) if is_same_spec and is_certain else None
             if episode is None:
                 continue
             episodes.append(episode)
@@ -158,35 +165,46 @@ def _add_evictions(past: Past, node_id: str, episodes: list[Episode], restarts: 
             episode.evidence.append(past.task_observation(task, f"was replaced {where}", new.created))
 
 
-def _inferred(
-    past: Past, node_id: str, at: float, tasks: Sequence[Task], restarts: Sequence[Episode]
-) -> Episode | None:
+def _inferred(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> Episode | None:
     """Decides why Swarm moved tasks whose spec did not change, when no event says so."""
+    if not _is_whole_node(past, node_id, at, tasks):
+        return None
     episode = Episode(kind=IncidentKind.TASKS_MOVED, node_id=node_id, start=at, end=at)
     node = past.snapshot.nodes.get(node_id)
-    reported = min(
-        (task.since or math.inf for task in tasks if task.is_over and task.state != "orphaned"), default=math.inf
-    )
-    is_silent = node is not None and node.state == "down" and reported == math.inf
-    registrations = (line.observation for line in past.logged_on(Topic.REGISTERED, node_id))
-    returns = [seen for seen in (*_returns(past, node_id), *registrations) if at < seen.at < reported + TOLERANCE]
-    was_dead = any(task.exit_code == _FOUND_DEAD and task.state == "failed" for task in tasks)
-    was_restarted = any(at < (restart.end or 0.0) < reported + TOLERANCE for restart in restarts)
+    reports = [task.since or math.inf for task in tasks if task.is_over and task.state != "orphaned"]
+    reported = min(reports, default=math.inf)
+    returns = [seen for seen in _returns(past, node_id) if at < seen.at < reported + TOLERANCE]
+    is_silent = node is not None and node.state == "down" and not reports
     is_updated_then = node is not None and abs((past.swarm_time(node.updated) or 0.0) - at) <= TOLERANCE
     if node is not None and node.availability == "drain" and is_updated_then and node.state == "ready":
         episode.kind, episode.end = IncidentKind.NODE_DRAINED, None
         episode.evidence.append(_state_observation(past, node))
-    elif is_silent or (reported < math.inf and (returns or was_dead or was_restarted)):
+    elif not any(task.state == "shutdown" for task in tasks) and _has_all_events(past, at):
+        return None
+    elif (
+        is_silent
+        or (reports and any(map(_was_found_dead, tasks)))
+        or (returns and reported > returns[0].at - TOLERANCE)
+    ):
+        returns += [
+            line.observation
+            for line in past.logged_on(Topic.REGISTERED, node_id)
+            if at < line.at < reported + TOLERANCE
+        ]
         episode.kind, episode.end = (
             IncidentKind.NODE_LOST,
             None if is_silent else returns[0].at if returns else reported,
         )
         episode.down = at, episode.end or past.now
         episode.evidence += returns[:1]
-        episode.evidence += [past.task_observation(task) for task in tasks if task.state == "shutdown"]
-    elif not _is_whole_node(past, node_id, at, tasks):
-        return None
     return episode
+
+
+def _has_all_events(past: Past, at: float) -> bool:
+    """Returns whether a change of a node's state at that time would be known."""
+    managers = (id for id in past.read if id in past.nodes and past.nodes[id].role == "manager")
+    is_recorded = any(start <= at <= end for start, end in past.sources.recorded.spans)
+    return is_recorded or any(events_start(past, id)[0] < at - TOLERANCE for id in managers)
 
 
 def _returns(past: Past, node_id: str) -> list[Observation]:
@@ -206,16 +224,19 @@ def _add_returns(past: Past, node_id: str, episodes: list[Episode]) -> None:
 def _is_whole_node(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> bool:
     """Returns whether all tasks left a node. A change of a service's ports also replaces tasks with like ones."""
     moved = {task.id for task in tasks}
-    if any(past.successors[id].node_id == node_id for id in moved):
-        return False
     for task in past.tasks_on[node_id]:
-        service = past.services.get(task.service_id)
-        started = past.swarm_time(service.update.started) if service and service.update else None
-        if task.id in moved and started is not None and abs(started - at) <= TOLERANCE:
-            return False
-        is_stopped = task.is_over and (task.since or 0.0) < at + 10 * _NOTICE
-        if task.id not in moved and (task.created or 0.0) < at - TOLERANCE and not is_stopped:
-            return False
+        service, successor = past.services.get(task.service_id), past.successors.get(task.id)
+        if task.id in moved:
+            updated = past.swarm_time(service.update.started) if service and service.update else None
+            is_back = successor is not None and successor.node_id == node_id and not _was_found_dead(task)
+            if is_back or (updated is not None and abs(updated - at) <= TOLERANCE):
+                return False
+        elif (task.created or 0.0) < at - TOLERANCE:
+            is_replaced_later = task.slot and successor is not None and (successor.created or 0.0) > at + TOLERANCE
+            if (task.desired_state == "running" and not task.is_over) or (
+                is_replaced_later and past.ended(task) > at + TOLERANCE
+            ):
+                return False
     return True
 
 
@@ -254,9 +275,7 @@ def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> Non
 
 def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
     """Yields the reboots and engine restarts of a node since it joined the swarm."""
-    sources, node, name = past.read.get(node_id), past.nodes.get(node_id), past.node_name(node_id)
-    if sources is None:
-        return
+    sources, node, name = past.read[node_id], past.nodes.get(node_id), past.node_name(node_id)
     joined = (past.swarm_time(node.created) if node is not None else None) or -math.inf
     if sources.first_start is not None:
         joined = max(joined, past.local_time(sources.first_start, node_id) + TOLERANCE)
@@ -297,6 +316,17 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
             current = None
     if current is not None and current.kind is IncidentKind.NODE_REBOOTED:
         yield current
+
+
+def _restarts_in_tasks(past: Past, node_id: str) -> Iterator[Episode]:
+    """Yields the restarts of an unreachable engine, at which it found the containers of several services dead."""
+    dead = [task for task in past.tasks_on.get(node_id, ()) if _was_found_dead(task)]
+    for run in runs(dead, lambda task: task.since or 0.0, 0.5):
+        if len({task.service_id for task in run}) > 1 and (at := run[0].since):
+            evidence = [*map(past.task_observation, run)]
+            yield Episode(
+                kind=IncidentKind.ENGINE_RESTARTED, node_id=node_id, start=at, end=at, restarted=at, evidence=evidence
+            )
 
 
 def _was_killed(past: Past, node_id: str, restart: float) -> bool:
@@ -344,7 +374,8 @@ def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: 
             None,
         )
         if episode is not None and episode.kind is IncidentKind.TASKS_MOVED:
-            episode.kind = IncidentKind.NODE_LOST
+            episode.kind, episode.down = IncidentKind.NODE_LOST, (episode.start, max(episode.start, run[-1].at))
+            episode.end = episode.down[1]
         if episode is None:
             if any(start - _NOTICE <= first <= end + _NOTICE for start, end in excused):
                 continue
@@ -352,7 +383,7 @@ def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: 
             episode = Episode(kind=IncidentKind.NODE_LOST, node_id=node_id, start=first, end=run[-1].at, title=title)
             episodes.append(episode)
         elif episode.kind is IncidentKind.NODE_LOST:
-            episode.cause = "its heartbeats did not reach a manager"
+            episode.cause, episode.start = "its heartbeats did not reach a manager", min(episode.start, first)
         episode.evidence += [line.observation for line in run]
 
 
@@ -365,19 +396,31 @@ def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> 
     others: list[Failure] = []
     for failure in failures:
         outage = next((each for each in outages.get(failure.node_id, ()) if _ended_with(each, failure)), None)
-        (others if outage is None else outage.failures).append(failure)
+        if outage is not None:
+            outage.failures.append(failure)
+        elif not any(_is_restamped(each, failure) for each in outages.get(failure.node_id, ())):
+            others.append(failure)
     return others
 
 
 def _ended_with(outage: Episode, failure: Failure) -> bool:
+    task = failure.task
     if failure.oom or failure.unhealthy or not outage.includes(failure.at, after=_RETURN):
         return False
-    if failure.task is not None and (failure.task.created or 0.0) > outage.start:
+    if task is None:
+        is_stopped = failure.exit_code in (137, 143) and outage.includes(failure.at)
+        return is_stopped or failure.exit_code == _FOUND_DEAD or failure.error.startswith("No such container")
+    is_stopped = _was_found_dead(task) or task.exit_code in (0, 137, 143)
+    return (task.created or 0.0) <= outage.start and (is_stopped or task in outage.moved)
+
+
+def _is_restamped(outage: Episode, failure: Failure) -> bool:
+    """Returns whether a task failed at an unknown time before a restart, which has renewed the time in its status."""
+    if outage.restarted is None or failure.task is None or (failure.task.created or 0.0) > outage.start:
         return False
+    is_only_in_history = all(seen.source == TASK_HISTORY for seen in failure.evidence)
     return (
-        failure.exit_code in (0, 137, 143, _FOUND_DEAD)
-        or "No such container" in failure.error
-        or failure.task in outage.moved
+        is_only_in_history and outage.restarted - TOLERANCE <= failure.at and outage.includes(failure.at, after=_RETURN)
     )
 
 

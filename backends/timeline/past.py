@@ -120,6 +120,10 @@ class Past:
         """Oldest first."""
         self._logged_on: dict[tuple[Topic, str], list[Logged]] = defaultdict(list)
         self._read_logs()
+        self._first_reports = {line.fields.get("task.id", ""): line.at for line in self.logged[Topic.TASK_ERROR][::-1]}
+        for task in sources.recorded.tasks:
+            if task.is_over and task.since is not None:
+                self._first_reports.setdefault(task.id, self.local_time(task.since, task.node_id))
 
     def local_time(self, at: float, node_id: str) -> float:
         return at - self._ahead.get(node_id, 0.0)
@@ -176,20 +180,29 @@ class Past:
             text=f"{self.task_name(task)} ({task.id[:12]}) {text}",
         )
 
+    def ended(self, task: Task) -> float:
+        """Returns when a task that is over ended, or else when Swarm gave up on it.
+
+        The time in its status can be much later: a node reports only once it is back, and a restarted engine may stamp
+        the status of an old task anew.
+        """
+        at, successor = task.since or self.now, self.successors.get(task.id)
+        earlier = [self._first_reports.get(task.id, at)]
+        if successor is not None and successor.created is not None and task.state in ("failed", "complete"):
+            earlier.append(successor.created)
+        return min(earlier) if min(earlier) < at - TOLERANCE else at
+
     def _estimate_clocks(self) -> None:
         """Estimates the offsets of unreachable nodes. A task's status cannot precede it, nor follow its last update."""
-        lead: dict[str, float] = {}
-        is_behind = set()
+        offsets: dict[str, float] = {}
         for task in self.sources.tasks:
             if task.node_id in self._ahead or task.state in _SET_BY_MANAGER:
                 continue
             if task.since is not None and task.created is not None and task.updated is not None:
-                lead[task.node_id] = max(lead.get(task.node_id, -math.inf), task.since - task.updated)
-                if task.since < task.created - TOLERANCE:
-                    is_behind.add(task.node_id)
-        for node_id, seconds in lead.items():
-            is_off = seconds > TOLERANCE or node_id in is_behind
-            self._ahead[node_id] = self._ahead[self._leader] + (seconds if is_off else 0.0)
+                offset = task.since - min(max(task.since, task.created), task.updated)
+                offsets[task.node_id] = max(offsets.get(task.node_id, 0.0), offset, key=abs)
+        for node_id, offset in offsets.items():
+            self._ahead[node_id] = self._ahead[self._leader] + (offset if abs(offset) > TOLERANCE else 0.0)
 
     def _pruned_until(self) -> dict[str, float]:
         """Returns the time before which Swarm may have removed tasks from the history, by service ID."""
@@ -217,14 +230,12 @@ class Past:
         return replace(task, created=self.swarm_time(task.created), updated=self.swarm_time(task.updated), since=since)
 
     def _merged_events(self) -> dict[str, list[Event]]:
-        events = [event for event in self.sources.recorded.events if event.source is EventSource.ENGINE]
+        seen = (*self.sources.seen_events, *self.sources.recorded.events)
+        events = [event for event in seen if event.source is EventSource.ENGINE]
         for node_id, node in self.read.items():
             for event in fix_removal_times(node.events):
-                # A manager that starts replays its Raft log, and gives old removals the current time.
-                is_replayed = node.engine_start is not None and event.time < node.engine_start + 30
-                if not (is_replayed and event.scope == "swarm" and event.action == "remove"):
-                    ahead = self._ahead.get(stamped_by(event, self._leader), 0.0)
-                    events.append(replace(event, node_id=node_id, ahead=ahead))
+                ahead = self._ahead.get(stamped_by(event, self._leader), 0.0)
+                events.append(replace(event, node_id=node_id, ahead=ahead))
         unique: dict[object, Event] = {}
         for event in events:
             attributes = event.attributes
@@ -239,12 +250,19 @@ class Past:
                 self.names.setdefault(Key(Kind.NODE, event.id), event.name)
             # Each manager stamps a removal with its own time.
             is_removal = event.scope == "swarm" and event.action == "remove"
+            if is_removal and self._is_replayed(event):
+                continue
             unique.setdefault((event.id, event.action, 0 if is_removal else event.time_nano), event)
         by_type: dict[str, list[Event]] = defaultdict(list)
         for event in sorted(unique.values(), key=lambda event: event.order):
             if event.id not in self.own:
                 by_type[event.type].append(event)
         return by_type
+
+    def _is_replayed(self, removal: Event) -> bool:
+        """A manager that starts replays its Raft log, and gives old removals the current time."""
+        node = self.read.get(removal.node_id)
+        return node is not None and node.engine_start is not None and -TOLERANCE < removal.time - node.engine_start < 30
 
     def _read_logs(self) -> None:
         lines: list[tuple[Topic, Logged]] = []

@@ -63,6 +63,7 @@ async def read_timeline(
     if not sources.live:
         yield await asyncio.to_thread(fold_timeline, sources)
         return
+    sources = replace(sources, seen_events=tuple(cluster.events.tail(cluster.events.total)))
     reader = _NodeReader(cluster, sources, node_logs, timeout)
     snapshot = sources.snapshot
     jobs = {asyncio.create_task(reader.read(id)): id for id in dict.fromkeys((snapshot.node_id, *snapshot.nodes))}
@@ -124,9 +125,11 @@ def _last_versions(versions: Sequence[tuple[float, str, object]]) -> list[Task]:
     """A task that was removed before its end was recorded counts as having ended then."""
     tasks: dict[str, Task] = {}
     for at, id, task in versions:
+        if id in tasks and tasks[id].is_over:
+            continue
         if isinstance(task, Task):
             tasks[id] = task
-        elif id in tasks and not tasks[id].is_over:
+        elif id in tasks:
             tasks[id] = msgspec.structs.replace(tasks[id], state="remove", since=at)
     return list(tasks.values())
 

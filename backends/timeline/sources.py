@@ -58,7 +58,7 @@ class Recorded:
     nodes: Sequence[tuple[float, Node]] = ()
     services: Sequence[tuple[float, Service]] = ()
     tasks: Sequence[Task] = ()
-    """The last version of each."""
+    """The version in which each has ended, or else its last one."""
     running: Sequence[Task] = ()
     """The versions of tasks while they ran, which tell when they started."""
     last_lines: Mapping[str, Sequence[str]] = field(default_factory=dict)
@@ -73,6 +73,8 @@ class Sources:
     snapshot: Snapshot
     live: bool = True
     """False if there is only a recording."""
+    seen_events: Sequence[Event] = ()
+    """The events that this session has received. The engines may no longer have them."""
     tasks: Sequence[Task] = ()
     task_changes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """How a task's spec differs from that of the task that it replaced, by task ID. Not all tasks are compared."""

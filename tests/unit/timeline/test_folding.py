@@ -178,6 +178,42 @@ def test_tasks_that_left_a_node_are_not_blamed_on_anything() -> None:
     assert summaries(fold(*moved)) == []  # their specs were not compared
 
 
+def test_a_restart_that_stamps_old_tasks_anew_invents_nothing() -> None:
+    # GIVEN db failed at 2000 and once before the period; the engine's restart at 5000 has renewed both times
+    once = replace(DB, id="once", name="once")
+    tasks = (
+        failed("a", 1, 5001, 1),
+        task("b", 2000, "running", 2000.5, node_id="m"),
+        failed("c", 1, 5001, 1, service_id="once"),
+    )
+
+    timeline = fold(*tasks, services=(DB, once), worker=node(engine_start=5000), task_changes={"b": ()})
+
+    assert summaries(timeline) == [(2000, "db failed on worker: exit 1"), (5000, "the engine of worker restarted")]
+
+
+def test_an_outage_is_inferred_from_tasks_only_if_the_whole_node_was_given_up() -> None:
+    full = node(*(event(8000 + number, "container", "exec_die", "c") for number in range(256)))
+    tasks = failed("a", 1, 2060, 255), task("b", 2000, "running", 2000.5, node_id="m")
+
+    def kinds(*more: Task, manager: NodeSources = full) -> list[str]:
+        timeline = fold(*tasks, *more, manager=manager, worker=Unread("no key"), task_changes={"b": ()})
+        return [incident.kind for incident in timeline.incidents]
+
+    assert kinds() == ["node-lost"]
+    assert kinds(task("survivor", 1, "running", 2, slot=2)) == ["task-failed"]
+    assert kinds(manager=node()) == ["task-failed"]  # the events are complete, and show no outage
+
+
+def test_incidents_stay_after_their_events_have_left_the_engines() -> None:
+    seen = [event(2000, "service", "create", "gone"), event(3000, "service", "remove", "gone")]
+
+    timeline = fold(seen_events=seen, manager=node(seen[1]))
+
+    assert summaries(timeline) == [(2000, "gone was created"), (3000, "gone was removed")]
+    assert timeline.lanes[-1].created == 2000
+
+
 def test_a_node_that_is_down_began_earlier_unless_something_dates_it() -> None:
     down = replace(WORKER, state="down", message="heartbeat failure", updated=2000)
 
