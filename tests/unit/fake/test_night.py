@@ -11,9 +11,9 @@ from tests.fake.clock import FIXED_TIME
 
 def test_the_demo_has_a_night():
     command = [sys.executable, "-m", "tui", "--demo", "timeline", "--until", "1h", "--json"]
-    incidents = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)["incidents"]
+    records = map(json.loads, subprocess.run(command, capture_output=True, check=False).stdout.splitlines())
     kinds = ["node-rebooted", "node-drained", "oom-kill", "disk-full", "crash-loop", "rollback"]
-    assert [incident["kind"] for incident in incidents] == kinds
+    assert [record["kind"] for record in records if "kind" in record] == kinds
 
 
 def test_the_recording_shows_the_reboot_and_its_end():
