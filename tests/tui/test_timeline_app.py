@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import time
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,6 +13,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.model import Event, EventSource, Key, Kind
 from backends.timeline.incident import Lane, Timeline
@@ -20,6 +22,8 @@ from tests.tui.test_app_start import shows, until
 from tests.unit.details.timeline_world import DEPLOY, HOUR, NIGHT, NOW, REBOOT, WORKER
 from tui.app.app import Appearance
 from tui.app.workspace import Workspace
+from tui.demo import DemoCluster, DemoTransport
+from tui.text.ago import moment
 
 
 @dataclass
@@ -177,3 +181,26 @@ async def test_filtered_events_still_say_what_is_missing() -> None:
         await pilot.press("slash", *"type=container", "enter")
         cluster_of(app).emit(Event.marker(EventSource.GAP, NOW - 420, "", "earlier events are lost"))
         await until(pilot, shows(app, "are incomplete; :timeline"))
+
+
+async def test_the_demo_night_is_replayed_from_the_timeline_and_shown_in_the_replay() -> None:
+    transport = DemoTransport("demo")
+    cluster = DemoCluster(transport, SdkEngine)
+    app = make_app(
+        view="timeline", cluster=cluster, demo=True, clock=time.time, open_recording=transport.open_recording
+    )
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "Gaps"))
+        await pilot.press("slash", *"kind=oom-kill", "enter")
+        await until(pilot, shows(app, "was OOM-killed"))
+        await pilot.press("g", "enter")
+        await until(pilot, shows(app, "Evidence"))
+        await pilot.press("enter")
+        await until(pilot, shows(app, "REPLAY"))
+        # WHEN the timeline is opened in the replay THEN its cursor is at the replayed time, and follows the steps
+        await pilot.press("colon", *"timeline", "enter")
+        await until(pilot, shows(app, " since "))
+        clock = app.workspace.session.clock
+        before = clock()
+        await pilot.press("greater_than_sign")
+        await until(pilot, lambda: clock() > before and moment(clock(), clock()) in screen_text(app).splitlines()[3])

@@ -35,7 +35,7 @@ def _can_go_back(context: ActionContext) -> Applies:
     location = context.location
     if context.ui.on_detail or location.scope or location.filter or location.faults or location.view in PAGE_IDS:
         return True
-    return "this is the top level"
+    return location.view in ("incident", "gaps") or "this is the top level"
 
 
 def _help(context: ActionContext) -> None:

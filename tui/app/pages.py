@@ -101,7 +101,7 @@ class PageHost(PlannedWidget):
         filter, unmark the marked rows, go up to the parent page, or leave the replay.
         """
         workspace, page, current = self._workspace, self.page, self.location
-        if page.pane == "detail":
+        if page.pane in ("detail", "lanes"):
             if page.pane_layout.only_detail:
                 workspace.screen.resize_detail(DETAIL_SIZES[0])
             page.focus_pane()

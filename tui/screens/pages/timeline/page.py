@@ -65,6 +65,8 @@ class TimelinePage(ListPage):
         """The incident to which the time cursor last moved."""
         self._describes_lane = False
         """Whether the detail pane is about the cursor on the lanes, because they had the focus after the list."""
+        self._replayed: float | None = None
+        """The replayed time to which the time cursor last moved."""
         self._opened_with: str | None = None
         self._acts |= {
             "timeline-replay": self._replay,
@@ -123,8 +125,8 @@ class TimelinePage(ListPage):
             self._opened_with = location.argument
             self._reset_window(location.argument)
             since = self._window.start
-        super().open(location, ctx)
         reader.follow(self._on_reading, since)
+        super().open(location, ctx)
         self._on_reading()
 
     def _reset_window(self, start: str) -> None:
@@ -152,7 +154,7 @@ class TimelinePage(ListPage):
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         super().set_filter(text, edit)
         self._select_lanes()
-        self.reload_rows()
+        self.show_all()
 
     # Queried by the screen
 
@@ -191,8 +193,10 @@ class TimelinePage(ListPage):
             self._timeline, self._rows = timeline, incident_rows(timeline)
         if timeline is not None and timeline.until > self._latest:
             if self._window.end >= self._latest - 1:
-                # The window follows the present, but grows rather than leave the cursor behind.
-                start = min(self._window.start + timeline.until - self._latest, self._at)
+                # The window follows the present. It grows rather than lose the cursor or the start of the period.
+                start = self._window.start
+                if start > timeline.since + 1:
+                    start = min(start + timeline.until - self._latest, self._at)
                 self._window = TimeWindow(start, timeline.until).within(timeline.until)
             self._latest = timeline.until
         if self.ctx is not None:
@@ -249,14 +253,22 @@ class TimelinePage(ListPage):
             # The worst lanes stay in view until the user moves a cursor.
             self.lanes.show(chart, self._lane_index, reveal=self._describes_lane or self.table.left_key is not None)
 
+    def _move_cursor_to(self, at: float) -> None:
+        self._at = at
+        if not self._window.overlaps(at, at):
+            self._show_period(self._window.shifted(at - self._window.end + self._window.span / 2))
+            self._select_lanes()
+
     def show_detail(self) -> None:
         row: IncidentRow | None = self.table.cursor_row
-        if row is not None and row.key != self._followed and not self._describes_lane:
+        is_replay = self.ui.session.replay is not None
+        if is_replay and self.ctx is not None and self.ctx.now != self._replayed:
+            self._replayed = self.ctx.now
+            self._move_cursor_to(self.ctx.now)
+        elif row is not None and row.key != self._followed and not self._describes_lane:
             self._followed, self._lane = row.key, (row.incident.lanes or (CLUSTER,))[0]
-            self._at = max(row.incident.start, self.ui.timeline.since)
-            if not self._window.overlaps(self._at, self._at):
-                self._show_period(self._window.shifted(self._at - self._window.end + self._window.span / 2))
-                self._select_lanes()
+            if not is_replay or self.table.left_key is not None:
+                self._move_cursor_to(max(row.incident.start, self.ui.timeline.since))
         self._show_lanes()
         chart, history = self._chart, self._history
         if self._describes_lane and chart is not None and history is not None:
@@ -291,9 +303,18 @@ class TimelinePage(ListPage):
         span = duration(round(self._window.span / 60) * 60)
         is_current = self._window.end >= self._latest - 1 and self.ui.session.replay is None
         progress: Line = (bullet("changing"), (activity, "chg")) if activity else ()
+        return spaced(progress or self._title_keys(), lanes if timeline else "", f"last {span}" if is_current else span)
+
+    def _title_keys(self) -> Line:
+        """Returns the keys that the footer lacks: in a replay, it has no room for zooming."""
+        if self.location.filter or self.edit is not None:
+            return ()
         key = self.ui.keymap.key
-        keys = hints.keys((f"{key('move.left')} {key('move.right')}".strip(), "time"))
-        return spaced(progress or keys, lanes if timeline else "", f"last {span}" if is_current else span)
+        moves = f"{key('move.left')} {key('move.right')}".strip()
+        if self.ctx is not None and self.ctx.ascii:
+            moves = moves.replace("← →", "left right")  # < and > are keys too
+        label, names = ("zoom", ("zoom-in", "zoom-out")) if self.ui.session.replay else ("pan", ("earlier", "later"))
+        return hints.keys((moves, "time"), (" ".join(key(f"timeline.{name}") for name in names).strip(), label))
 
     def title_counts(self, ctx: RenderContext) -> Line:
         if self._timeline is None:
