@@ -103,7 +103,7 @@ class NoEngine:
     async def list(self, *_: object, **__: object) -> object:
         raise Unreachable("There is no engine in this test.")
 
-    info = call = list
+    info = call = swarm = list
 
 
 class FakeCluster:

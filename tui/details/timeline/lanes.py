@@ -142,9 +142,9 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         labels, axis = "", [_QUIET.span(ascii)] * cells
         for cell, label in ticks(self.window, cells):
             axis[cell] = ("┬", "muted")
-            start = max(0, min(cell - len(label) // 2, cells - len(label)))
-            if not labels or start > len(labels):
-                labels = labels.ljust(start) + label
+            column = max(0, min(cell - len(label) // 2, cells - len(label)))
+            if not labels or column > len(labels):
+                labels = labels.ljust(column) + label
         for start, end in self.timeline.recorded:
             for cell in self.window.cells_of(start, end, cells):
                 axis[cell] = ("╤" if axis[cell][0] in "┬╤" else _RECORDED.span(ascii)[0], _RECORDED.style)
