@@ -117,7 +117,7 @@ def _still_fails(past: Past, last: Failure) -> bool:
     service = past.snapshot.services.get(last.subject.id)
     if service is None or service.replicas == 0 or (past.swarm_time(service.updated) or 0.0) > last.at:
         return False
-    tasks = (task for task in past.tasks.values() if task.service_id == service.id)
+    tasks = past.tasks_of[service.id]
     return any(not task.is_over and (task.created or math.inf) > last.at - _TOGETHER for task in tasks)
 
 

@@ -46,11 +46,8 @@ def find_downtimes(
     for update in updates:
         if any(_is_scale_down(change) for change in update.changes):
             known_from[update.service_id] = max(known_from[update.service_id], update.start)
-    tasks: dict[str, list[Task]] = defaultdict(list)
-    for task in past.tasks.values():
-        tasks[task.service_id].append(task)
     downtimes = {}
-    for service_id, of_service in tasks.items():
+    for service_id, of_service in past.tasks_of.items():
         service = past.services.get(service_id)
         if (
             service is None
@@ -62,7 +59,8 @@ def find_downtimes(
         downtimes[service_id] = [
             downtime
             for downtime in _between(periods, _should_run(past, service, of_service))
-            if (past.sources.live and downtime.start >= known_from[service_id]) or _is_recorded(past, downtime)
+            if (past.sources.live and downtime.start >= known_from[service_id])
+            or past.recorded_from(min(downtime.end, past.now)) <= downtime.start
         ]
     return downtimes
 
@@ -70,12 +68,6 @@ def find_downtimes(
 def _is_scale_down(change: str) -> bool:
     words = change.split()
     return len(words) == 4 and words[0] == "replicas" and f"{words[1]:>20}" > f"{words[3]:>20}"
-
-
-def _is_recorded(past: Past, downtime: Downtime) -> bool:
-    return any(
-        start <= downtime.start and min(downtime.end, past.now) <= end for start, end in past.sources.recorded.spans
-    )
 
 
 def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:

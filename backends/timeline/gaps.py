@@ -36,26 +36,27 @@ def events_start(past: Past, node_id: str) -> tuple[float, str]:
 
 def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -> float:
     """Returns the time from which all failures of a service or container are known, for those around ``at``."""
-    starts = [start for start, end in past.sources.recorded.spans if start <= at <= end]
+    recorded = past.recorded_from(at)
     if not past.sources.live:
-        return min(starts, default=at)
+        return min(recorded, at)
     if subject.kind is Kind.SERVICE:
         logs = max((past.log_start(node_id) for node_id in past.sources.nodes), default=math.inf)
         history = past.pruned.get(subject.id, -math.inf) if subject.id in past.snapshot.services else math.inf
-        return min(logs, history, *starts)
-    return min([max(events_start(past, id)[0] if id in past.read else math.inf for id in node_ids), *starts])
+        return min(logs, history, recorded)
+    buffered = max(events_start(past, id)[0] if id in past.read else math.inf for id in node_ids)
+    return min(buffered, max(recorded, past.sources.recorded.events_from))
 
 
 def find_gaps(past: Past) -> Iterator[HistoryGap]:
     """Yields the gaps within the period. What the recording covers is no gap."""
     sources = past.sources
-    spans = [(max(start, sources.recorded.events_from), end) for start, end in sources.recorded.spans]
-    spans = [(start, end) for start, end in spans if start < end]
+    loaded_from = {EVENTS: sources.recorded.events_from, TASK_HISTORY: sources.recorded.versions_from}
     recorded_nodes = {past.snapshot.node_id, *(event.node_id for event in sources.recorded.events)}
     for gap in _all_gaps(past):
         is_node = gap.lane is not None and gap.lane.kind is Kind.NODE
         start, end = max(gap.start, past.since, _created(past, gap.lane)), min(gap.end, past.until)
-        covered = sources.recorded.spans if gap.source == TASK_HISTORY else spans
+        earliest = loaded_from.get(gap.source, 0.0)
+        covered = [(max(first, earliest), last) for first, last in sources.recorded.spans if last > earliest]
         for part_start, part_end, is_recorded in _parts(start, end, covered):
             has_events = gap.source == EVENTS and (not is_node or (gap.lane and gap.lane.id in recorded_nodes))
             is_filled = is_recorded and (has_events or gap.source in (TASK_HISTORY, RECORDING))
@@ -87,11 +88,11 @@ def _split(gap: HistoryGap, others_start: float) -> Iterator[HistoryGap]:
 def _all_gaps(past: Past) -> Iterator[HistoryGap]:
     sources = past.sources
     whole = HistoryGap(start=past.since, end=past.until, source=RECORDING, reason="nothing was recorded", total=True)
-    if sources.recorded.events_from:
-        reason = "the recording has too many events for one timeline"
-        hint = "Choose a shorter period."
-        end = sources.recorded.events_from
-        yield HistoryGap(start=past.since, end=end, source="recorded events", reason=reason, hint=hint)
+    for name, end in (("events", sources.recorded.events_from), ("tasks", sources.recorded.versions_from)):
+        reason, hint = "too many for one timeline; only the newest were read", "Choose a shorter period."
+        if end:
+            start = sources.recorded.spans[0][0]
+            yield HistoryGap(start=start, end=end, source=f"recorded {name}", reason=reason, hint=hint)
     for source, unread in sources.unread.items():
         yield HistoryGap(start=past.since, end=past.until, source=source, reason=unread.reason, hint=unread.hint)
     if not sources.live:

@@ -15,6 +15,8 @@ from backends.timeline.past import RECORDING, Logged, Past, runs, seconds_text
 _ELECTION = 25.0
 #: Seconds within which the sources report one election.
 _SAME_ELECTION = 5.0
+#: The time, the node IDs of the new and the previous leader as far as they are known, and the evidence.
+_Sign = tuple[float, str, str, Observation]
 
 
 def leader_incidents(past: Past) -> list[Incident]:
@@ -26,24 +28,34 @@ def _managers(past: Past, at: float) -> list[str]:
     return [node.id for node in managers if (past.swarm_time(node.created) or 0.0) <= at]
 
 
+def _is_only_manager(past: Past, at: float) -> bool:
+    """Without a quorum, the nodes cannot be listed. But the only manager never loses a leader."""
+    return len(_managers(past, at)) < 2 and (bool(past.nodes) or not past.logged[Topic.LEADER_LOST])
+
+
 def dispatcher_starts(past: Past) -> list[Observation]:
     """Returns the times at which a leader took office. It marks all nodes as unknown until they register again."""
     events = [event for event in past.events["node"] if event.attributes.get("state.new") == "unknown"]
     return [past.event_observation(run[0]) for run in runs(events, lambda event: event.at, _SAME_ELECTION)]
 
 
+def _logged_elections(past: Past) -> Iterator[_Sign]:
+    """A manager also logs an election when it joins or restarts, and learns of a leader that has long been in office."""
+    lines = sorted((*past.logged[Topic.ELECTED], *past.logged[Topic.LEADER_LOST]), key=lambda line: line.at)
+    node_ids = {line.fields["member"]: line.node_id for line in lines}
+    lost: dict[str, str] = {}
+    for line in lines:
+        old, new = line.fields["old"] or lost.get(line.node_id, ""), line.fields.get("new", "")
+        if not new:
+            lost[line.node_id] = old
+            continue
+        lost.pop(line.node_id, None)
+        if new == line.fields["member"] or old not in ("", new):
+            yield line.at, node_ids.get(new, ""), node_ids.get(old, ""), line.observation
+
+
 def _leader_changes(past: Past) -> Iterator[Incident]:
-    #: The time, the new leader if known, the previous one if known, and the evidence.
-    signs: list[tuple[float, str, str, Observation]] = []
-    last_seen: dict[str, str] = {}
-    for line in past.logged[Topic.LEADERSHIP]:
-        # Without a leader, SwarmKit logs a phrase in place of the ID.
-        old, new = (text if " " not in text else "" for text in (line.fields["old"], line.fields["new"]))
-        is_restart = line.fields["old"].startswith("not yet")
-        old = "" if is_restart else old or last_seen.get(line.node_id, "")
-        last_seen[line.node_id] = new or old
-        if new and (old or not is_restart or new == line.node_id):
-            signs.append((line.at, new, old, line.observation))
+    signs = list(_logged_elections(past))
     signs += [(seen.at, "", "", seen) for seen in dispatcher_starts(past)]
     for event in past.events["node"]:
         if event.attributes.get("leader.new") == "true":
@@ -58,7 +70,7 @@ def _leader_changes(past: Past) -> Iterator[Incident]:
         at = run[0][0]
         new = next((sign[1] for sign in reversed(run) if sign[1]), "")
         old, leader = next((sign[2] for sign in run if sign[2]), leader), new
-        if (new and new == old) or (not old and len(_managers(past, at)) < 2):
+        if (new and new == old) or (not old and _is_only_manager(past, at)):
             continue
         title = f"{past.node_name(new)} became the leader" if new else "the managers elected a leader"
         yield Incident(

@@ -1,6 +1,6 @@
 """Recognizes messages in the logs of the engine and the kernel.
 
-The wording is that of moby (``daemon/command``, ``daemon/monitor.go``), SwarmKit (``agent``, ``node``,
+The wording is that of moby (``daemon/command``, ``daemon/monitor.go``), SwarmKit (``agent``,
 ``manager/dispatcher``), etcd's raft and Linux (``mm/oom_kill.c``).
 """
 
@@ -20,7 +20,6 @@ class Topic(Enum):
     HEARTBEAT_FAILED = auto()
     HEARTBEAT_EXPIRED = auto()
     REGISTERED = auto()
-    LEADERSHIP = auto()
     ELECTED = auto()
     LEADER_LOST = auto()
     NO_SPACE = auto()
@@ -39,10 +38,12 @@ class LogMessage(Value, frozen=True, kw_only=True):
 ENGINE_FILTER = (
     'msg"?[=:]"(Starting up|Processing signal .(terminated|interrupt)|fatal task error|restarting container'
     "|heartbeat to manager|heartbeat expiration for [a-z]+ [a-z0-9]+|worker [a-z0-9]+ was successfully registered"
-    "|leadership changed from|raft.node: [0-9a-f]+ (elected|changed|lost) leader)|[Nn]o space left on device"
+    "|raft.node: [0-9a-f]+ (elected|changed|lost) leader)|[Nn]o space left on device"
 )
 KERNEL_FILTER = "Linux version [0-9]|oom-kill:constraint=|Killed process [0-9]"
 
+#: Raft has its own IDs for the managers. ``member`` is that of the one that logs.
+_RAFT, _TERM = r"raft\.node: (?P<member>\w+) ", r" at term (?P<term>[0-9]{1,18})$"
 _ENGINE_MESSAGES = tuple(
     (topic, re.compile(pattern))
     for topic, pattern in (
@@ -53,9 +54,8 @@ _ENGINE_MESSAGES = tuple(
         (Topic.HEARTBEAT_FAILED, r"heartbeat to manager .* failed$"),
         (Topic.HEARTBEAT_EXPIRED, r"heartbeat expiration for (node|worker) (?P<subject>\w+)"),
         (Topic.REGISTERED, r"worker (?P<subject>\w+) was successfully registered"),
-        (Topic.LEADERSHIP, r"leadership changed from (?P<old>.+) to (?P<new>.+)"),
-        (Topic.ELECTED, r"raft\.node: \w+ (elected|changed) leader .* at term (?P<term>[0-9]{1,18})$"),
-        (Topic.LEADER_LOST, r"raft\.node: \w+ lost leader \w+ at term (?P<term>[0-9]{1,18})$"),
+        (Topic.ELECTED, _RAFT + r"(elected leader|changed leader from (?P<old>\w+) to) (?P<new>\w+)" + _TERM),
+        (Topic.LEADER_LOST, _RAFT + r"lost leader (?P<old>\w+)" + _TERM),
     )
 )
 _KERNEL_MESSAGES = tuple(

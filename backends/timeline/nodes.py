@@ -305,7 +305,7 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
             if step == "stop":
                 current.cause = "it was told to shut down"
             elif _was_killed(past, node_id, at):
-                current.notes.append("its engine had not shut down cleanly")
+                current.notes.append("there was no clean shutdown")
         current.extend(at, at)
         current.evidence += evidence
         current.restarted = current.restarted or (None if step == "stop" else at)
@@ -443,7 +443,7 @@ def episode_incident(past: Past, episode: Episode) -> Incident:
     effects = [f"it was down for {length}"] if length and kind is not IncidentKind.NODE_LOST else []
     moved = [task for task in episode.moved if past.successors[task.id].node_id not in ("", episode.node_id)]
     waiting = len(episode.moved) - len(moved)
-    is_recorded = any(start <= episode.start <= end for start, end in past.sources.recorded.spans)
+    is_recorded = past.recorded_from(episode.start) < math.inf
     is_complete = is_recorded or not any(
         until > episode.start and not past.services[id].mode.is_global for id, until in past.pruned.items()
     )

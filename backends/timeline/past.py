@@ -113,9 +113,11 @@ class Past:
         self.pruned = self._pruned_until()
         self.successors = {old.id: new for slot in self.slots.values() for old, new in pairwise(slot)}
         self.tasks_on: dict[str, list[Task]] = defaultdict(list)
+        self.tasks_of: dict[str, list[Task]] = defaultdict(list)
         for slot in self.slots.values():
             for task in slot:
                 self.tasks_on[task.node_id].append(task)
+                self.tasks_of[task.service_id].append(task)
         self.logged: dict[Topic, list[Logged]] = defaultdict(list)
         """Oldest first."""
         self._logged_on: dict[tuple[Topic, str], list[Logged]] = defaultdict(list)
@@ -154,6 +156,12 @@ class Past:
     def logged_on(self, topic: Topic, node_id: str) -> Sequence[Logged]:
         """Returns the lines about a node: its own, or for the dispatcher's messages those that name it."""
         return self._logged_on.get((topic, node_id), ())
+
+    def recorded_from(self, at: float) -> float:
+        """Returns the time from which all changes of tasks up to ``at`` were recorded and loaded; else infinity."""
+        recorded = self.sources.recorded
+        starts = (max(start, recorded.versions_from) for start, end in recorded.spans if at <= end)
+        return next((start for start in starts if start <= at), math.inf)
 
     def is_current(self, at: float) -> bool:
         """Returns whether a time is in the period."""

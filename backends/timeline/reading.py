@@ -15,11 +15,12 @@ import msgspec
 from backends.api import Capability, Engine
 from backends.change.run.journal import Journal
 from backends.errors import BackendError, NotFound, TimedOut
-from backends.model import Container, ContainerDetail, Event, Kind, LinkState, Network, Node, Service, Snapshot, Task
+from backends.model import Container, ContainerDetail, Event, Kind, LinkState, Network, Snapshot, Task
 from backends.timeline.folding import fold_timeline
 from backends.timeline.host_logs import HostReport, log_command, parse_report
 from backends.timeline.incident import Timeline
-from backends.timeline.sources import NodeSources, Recorded, Sources, Unread
+from backends.timeline.recorded import read_recorded
+from backends.timeline.sources import NodeSources, Sources, Unread
 from backends.timeline.spec_changes import read_spec_changes, read_stack_revisions, read_task_changes
 from backends.wire import decode
 
@@ -31,10 +32,8 @@ _T = TypeVar("_T")
 #: Seconds that are read before and after the period, for the incidents at its edges.
 _MARGIN = 900.0
 _PARALLEL_NODES, _PARALLEL_INSPECTIONS = 32, 4
-#: Limits: containers inspected on one node, entries of the journal, recorded events, and recorded logs.
-_MAX_INSPECTED, _MAX_JOURNAL, _MAX_EVENTS, _MAX_LOGS = 100, 5000, 50_000, 200
-_LOG_LINES = 5
-_VERSIONED = (Kind.NODE, Kind.SERVICE, Kind.TASK)
+#: Limits: containers inspected on one node, and entries of the journal.
+_MAX_INSPECTED, _MAX_JOURNAL = 100, 5000
 #: Seconds for which a listing of the tasks is reused, and over which the responses of nodes are gathered.
 _FRESH, _GATHER = 3.0, 0.15
 
@@ -98,40 +97,12 @@ def _unread(error: BaseException, timeout: float) -> Unread:
 def _with_recording(sources: Sources, recording: RecordedHistory) -> Sources:
     since, until = sources.since - _MARGIN, sources.until + _MARGIN
     try:
-        spans = recording.spans()
-        if not sources.live and spans:
-            end = min(until, spans[-1][1])
+        if not sources.live and (spans := recording.spans()):
+            end = max(spans[0][0], min(until, spans[-1][1]))
             sources = replace(sources, snapshot=recording.state_at(end), now=end)
-        nodes, services, task_versions = (recording.versions(kind, since, until) for kind in _VERSIONED)
-        tasks = _last_versions(task_versions)
-        events = recording.events(since, until, _MAX_EVENTS)
-        failed = [task.id for task in tasks if task.state == "failed"][-_MAX_LOGS:]
-        recorded = Recorded(
-            spans=spans,
-            events=events,
-            events_from=events[0].at if len(events) >= _MAX_EVENTS else 0.0,
-            nodes=[(at, node) for at, _, node in nodes if isinstance(node, Node)],
-            services=[(at, service) for at, _, service in services if isinstance(service, Service)],
-            tasks=tasks,
-            running=[task for _, _, task in task_versions if isinstance(task, Task) and task.state == "running"],
-            last_lines={id: (recording.last_lines(id) or ())[-_LOG_LINES:] for id in failed},
-        )
+        return replace(sources, recorded=read_recorded(recording, since, until))
     except BackendError as error:
         return replace(sources, unread={"recording file": _unread(error, 0.0)})
-    return replace(sources, recorded=recorded)
-
-
-def _last_versions(versions: Sequence[tuple[float, str, object]]) -> list[Task]:
-    """A task that was removed before its end was recorded counts as having ended then."""
-    tasks: dict[str, Task] = {}
-    for at, id, task in versions:
-        if id in tasks and tasks[id].is_over:
-            continue
-        if isinstance(task, Task):
-            tasks[id] = task
-        elif id in tasks:
-            tasks[id] = msgspec.structs.replace(tasks[id], state="remove", since=at)
-    return list(tasks.values())
 
 
 async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, timeout: float) -> Sources:

@@ -55,6 +55,8 @@ class Recorded:
     events: Sequence[Event] = ()
     events_from: float = 0.0
     """Earlier events were not loaded."""
+    versions_from: float = 0.0
+    """Earlier versions of tasks and services were not loaded."""
     nodes: Sequence[tuple[float, Node]] = ()
     services: Sequence[tuple[float, Service]] = ()
     tasks: Sequence[Task] = ()

@@ -148,7 +148,7 @@ def test_an_engine_restart_and_a_cut_cable(swarm: Lab) -> None:
     cut = since_then(swarm, started)
 
     # THEN
-    assert [subject for subject in restarted.subjects if subject[0] != "crash-loop"] == [("engine-restarted", "worker")]
+    assert restarted.subjects == [("engine-restarted", "worker")]
     assert restarted.only("engine-restarted")["cause"] == "it was told to shut down"
     assert cut.subjects == [("node-lost", "worker")]
     assert cut.only("node-lost")["cause"] == "its heartbeats did not reach a manager"
@@ -222,4 +222,4 @@ def test_a_new_leader_and_a_lost_quorum(swarm: Lab) -> None:
     change = next(each for each in after.incidents if each["kind"] == "leader-changed")
     assert change["title"].endswith("became the leader, after one")
     assert started <= seconds(change["start"]) <= elected
-    assert {kind for kind, _ in after.subjects} <= {"leader-changed", "quorum-lost", "node-lost", "engine-restarted"}
+    assert {name for kind, name in after.subjects if kind in ("node-lost", "engine-restarted")} == {"one", "three"}

@@ -319,7 +319,7 @@ def test_a_restart_of_the_only_manager_is_no_change_of_the_leader() -> None:
     logged = {
         2000: "msg=\"Processing signal 'terminated'\"",
         2005: 'msg="Starting up"',
-        2006: 'msg="leadership changed from not yet part of a raft cluster to m"',
+        2006: 'msg="raft.node: a elected leader a at term 3"',
     }
     manager = node(event(2006, "node", "update", "w", state_new="unknown"), engine=logged, engine_start=2005.5)
     worker = node(engine={2003: 'msg="heartbeat to manager {m 10.0.0.1:2377} failed"'})
@@ -327,6 +327,16 @@ def test_a_restart_of_the_only_manager_is_no_change_of_the_leader() -> None:
     assert summaries(fold(manager=manager, worker=worker)) == [
         (2000, "the engine of manager restarted: it was told to shut down")
     ]
+
+
+def test_a_leader_change_is_named_but_a_follower_that_rejoins_is_none() -> None:
+    nodes = MANAGER, replace(WORKER, role="manager")
+    won = {2000: 'msg="raft.node: a lost leader b at term 4"', 2002: 'msg="raft.node: a elected leader a at term 5"'}
+    rejoined = {2500: 'msg="raft.node: b elected leader a at term 5"'}
+
+    timeline = fold(nodes=nodes, manager=node(engine=won), worker=node(engine=rejoined))
+
+    assert summaries(timeline) == [(2002, "manager became the leader, after worker")]
 
 
 def test_one_managers_log_does_not_prove_a_lost_quorum() -> None:

@@ -1,0 +1,72 @@
+"""Loads the part of a recording that a timeline needs. Of a long or busy period, it loads only the newest part."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from backends.model import Kind, Node, Service, Task
+from backends.recording.api import RecordedHistory
+from backends.timeline.sources import Recorded
+
+#: Limits: events, changes of tasks and services, logs of failed tasks, and the lines of one.
+_MAX_EVENTS, _MAX_CHANGES, _MAX_LOGS, _LOG_LINES = 20_000, 50_000, 200, 5
+#: Seconds of the newest slice of versions. The rate of its changes decides how much more is loaded.
+_FIRST_SLICE = 1800.0
+
+_Version = tuple[float, str, object]
+
+
+def read_recorded(recording: RecordedHistory, since: float, until: float) -> Recorded:
+    """Blocks. Raises ``BackendError``."""
+    spans = [(start, end) for start, end in recording.spans() if start <= until and end >= since]
+    if not spans:
+        return Recorded()
+    since, until = max(since, spans[0][0]), min(until, spans[-1][1])
+    versions, versions_from = _newest_versions(recording, since, until)
+    tasks = _last_versions(versions[Kind.TASK])
+    failed = [task.id for task in tasks if task.state == "failed"][-_MAX_LOGS:]
+    events = recording.events(since, until, _MAX_EVENTS)
+    return Recorded(
+        spans=spans,
+        events=events,
+        events_from=events[0].at if len(events) >= _MAX_EVENTS else 0.0,
+        versions_from=versions_from if versions_from > since else 0.0,
+        nodes=[(at, node) for at, _, node in recording.versions(Kind.NODE, since, until) if isinstance(node, Node)],
+        services=[(at, service) for at, _, service in versions[Kind.SERVICE] if isinstance(service, Service)],
+        tasks=tasks,
+        running=[task for _, _, task in versions[Kind.TASK] if isinstance(task, Task) and task.state == "running"],
+        last_lines={id: (recording.last_lines(id) or ())[-_LOG_LINES:] for id in failed},
+    )
+
+
+def _newest_versions(
+    recording: RecordedHistory, since: float, until: float
+) -> tuple[dict[Kind, list[_Version]], float]:
+    """Returns the versions of tasks and services, oldest first, and the time from which they are complete."""
+    versions: dict[Kind, list[_Version]] = {Kind.TASK: [], Kind.SERVICE: []}
+    end, length, changes = until, _FIRST_SLICE, 0
+    while True:
+        start = max(since, end - length)
+        for kind, later in versions.items():
+            loaded = recording.versions(kind, start, end)
+            changes += sum(at > start for at, _, _ in loaded)
+            later[:0] = loaded
+        if start <= since or changes >= 0.9 * _MAX_CHANGES:
+            return versions, start
+        covered = until - start
+        end, length = start, min(7 * covered, covered * (_MAX_CHANGES - changes) / max(1, changes))
+
+
+def _last_versions(versions: Sequence[_Version]) -> list[Task]:
+    """A task that was removed before its end was recorded counts as having ended then."""
+    tasks: dict[str, Task] = {}
+    for at, id, task in versions:
+        if id in tasks and tasks[id].is_over:
+            continue
+        if isinstance(task, Task):
+            tasks[id] = task
+        elif id in tasks:
+            tasks[id] = replace(tasks[id], state="remove", since=at)
+    return list(tasks.values())
