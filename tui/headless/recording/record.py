@@ -86,7 +86,7 @@ async def _report_links(cluster: Cluster, started: asyncio.Event) -> None:
                 with contextlib.suppress(OSError):
                     plain.print_skipped(new, False, cluster)
                 if any(node.node_id for node in new):
-                    _say("their tasks are recorded from the manager, but not their containers, events and metrics")
+                    _say("of an unreachable node, the tasks are recorded, but no containers, events or metrics")
             for node_id in missing.keys() - {node.node_id for node in skipped}:
                 node_link = snapshot.links.get(node_id)
                 if node_link is None:
