@@ -164,7 +164,9 @@ async def test_the_overview_reports_since_the_last_visit(
     assert history.reads == [(NOW - 19 * HOUR, False)]
 
     # WHEN the user returns THEN the Overview and its key cover the time since
-    app = make_app(view="overview", journal=journal)
+    times = [NOW]
+    monkeypatch.setattr("tui.screens.pages.timeline.visit.CHECK_INTERVAL", 0.01)
+    app = make_app(view="overview", journal=journal, clock=lambda: times[-1])
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "Since you last looked"))
         assert "worker-1 rebooted" in screen_text(app)
@@ -172,11 +174,22 @@ async def test_the_overview_reports_since_the_last_visit(
         await until(pilot, shows(app, "last 7 h"))
         await until(pilot, lambda: history.reads[1:] == [(NOW - 7 * HOUR, False), (NOW - 7 * HOUR, True)])
 
+        # WHEN the screen stays open THEN only a key prolongs the visit
+        def stored_time() -> float:
+            return float(json.loads(stored.read_text())["at"])
+
+        await until(pilot, lambda: stored_time() == NOW)
+        times.append(NOW + HOUR)
+        await pilot.pause(0.1)
+        assert stored_time() == NOW
+        while stored_time() != NOW + HOUR:
+            await pilot.press("down")
+
 
 async def test_filtered_events_still_say_what_is_missing() -> None:
     app = make_app(view="events")
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, ": not connected"))
+        await until(pilot, shows(app, "(not connected)"))
         assert "incomplete" not in screen_text(app)
         await pilot.press("slash", *"type=container", "enter")
         cluster_of(app).emit(Event.marker(EventSource.GAP, NOW - 420, "", "earlier events are lost"))

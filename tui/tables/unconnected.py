@@ -84,12 +84,13 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
 
 
 def unconnected_summary(ctx: RenderContext, location: Location, what: str, cells: int) -> Sequence[Line]:
-    """Renders one note for all nodes that are not connected, such as ``no events from worker-1: not connected``."""
+    """Renders one note for all nodes that are not connected, such as ``no events from worker-1 (not connected)``."""
     snapshot = ctx.snapshot
     missing = [id for id in snapshot.nodes if _concerns(id, location) and not is_connected(snapshot, id)]
     if not missing:
         return ()
-    text = f"no {what} from {listing(sorted(map(snapshot.node_name, missing)), 2)}: not connected"
+    names = listing(sorted(map(snapshot.node_name, missing)), 2)
+    text = f"no {what} from {names} (not {'recorded' if ctx.replay else 'connected'})"
     key = ctx.key_hint("A", "connect") if blocked_nodes(ctx) else ctx.key_hint("2", "list nodes")
     return (_fitted((("? ", "muted"), (text, "muted")), key, cells),)
 

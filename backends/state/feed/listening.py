@@ -322,6 +322,6 @@ class EventListener:
             return
         end = min((e.time for e in before), default=self._status.engine_time())
         end = max(end, since)
-        why = "the engine was restarted" if was_down else "the engine no longer has them, or was restarted"
+        why = "the engine was down or restarted" if was_down else "the engine no longer has them, or was restarted"
         text = f"{duration(end - since)} of events may be missing: {why}"
         self._store.apply([Gap(since, end, self._status.node_id, text)])
