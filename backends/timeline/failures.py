@@ -21,6 +21,8 @@ _CANCELLED = "context canceled"
 _CONTAINER_ID = re.compile(r"[0-9a-f]{64}")
 #: The exit codes of a container that was stopped with SIGINT, SIGKILL or SIGTERM.
 _STOPPED = frozenset({130, 137, 143})
+#: SIGHUP, SIGUSR1 and SIGUSR2.
+_RELOAD_SIGNALS = frozenset({"1", "10", "12"})
 #: Seconds between an OOM kill or a signal, and the exit that it explains.
 _OOM_DELAY, _STOP_DELAY = 10.0, 120.0
 #: A task that exits with 0 within this many seconds, only to be restarted, may be part of a crash loop.
@@ -106,7 +108,7 @@ class _FailureCollector:
         self._task_of = {task.container_id: task for task in past.tasks.values() if task.container_id}
         self._signals: dict[str, list[float]] = defaultdict(list)
         for event in past.events["container"]:
-            if event.action in ("kill", "stop"):
+            if event.action in ("kill", "stop") and event.attributes.get("signal") not in _RELOAD_SIGNALS:
                 self._signals[event.id].append(event.at)
         self._kills_on: dict[tuple[str, int], list[Failure]] = defaultdict(list)
         """The failures that may be OOM kills, by node and second."""
@@ -164,7 +166,10 @@ class _FailureCollector:
     def add_exits(self) -> None:
         past = self._past
         thinned = {(failure.subject.id, failure.node_id) for failure in self.failures if failure.count > 1}
+        oom_kills: dict[str, float] = {}
         for event in past.events["container"]:
+            if event.action == "oom":
+                oom_kills[event.id] = event.at
             if event.action != "die" or not (code := exit_code(event)):
                 continue
             task_id = event.attributes.get(TASK_LABEL, "")
@@ -172,7 +177,8 @@ class _FailureCollector:
             if failure is None:
                 was_stopped = self._was_signalled(event.id, event.at)
                 is_counted = (event.attributes.get("com.docker.swarm.service.id"), event.node_id) in thinned
-                if was_stopped or is_counted or self._was_shut_down(task_id, code) or self._is_interactive(event.id):
+                is_routine = was_stopped or self._was_shut_down(task_id, code) or self._is_interactive(event.id)
+                if is_counted or (is_routine and event.at - oom_kills.get(event.id, 0.0) > _OOM_DELAY):
                     continue
                 failure = self._new_of_container(event.id, event.at, event.node_id)
                 failure.exit_code = code

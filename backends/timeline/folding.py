@@ -21,7 +21,7 @@ from backends.timeline.gaps import find_gaps
 from backends.timeline.incident import Incident, IncidentKind, Lane, Observation, Timeline
 from backends.timeline.leaders import leader_incidents
 from backends.timeline.nodes import Episode, claim_failures, episode_incident, find_episodes
-from backends.timeline.past import TOLERANCE, Past, seconds_text
+from backends.timeline.past import TASK_HISTORY, TOLERANCE, Past, seconds_text
 from backends.timeline.sources import Sources
 
 #: Incidents that start within this many seconds of each other happened at the same time.
@@ -119,9 +119,18 @@ def _with_downtimes(
         yield replace(incident, effects=(*incident.effects, *texts)) if texts else incident
 
 
-def _safe(text: str, limit: int = _MAX_TEXT) -> str:
-    text = redacted_text(text[: 4 * _MAX_EVIDENCE_TEXT])
+def _shortened(text: str, limit: int) -> str:
     return text if len(text) <= limit else f"{text[: limit - 1]}…"
+
+
+def _safe(text: str) -> str:
+    return _shortened(redacted_text(text), _MAX_TEXT)
+
+
+def _safe_observation(seen: Observation) -> Observation:
+    """Redacting is slow, and a large cluster has many thousands of tasks with the same few errors."""
+    text = seen.text if seen.source == TASK_HISTORY else redacted_text(seen.text)
+    return replace(seen, text=_shortened(text, _MAX_EVIDENCE_TEXT))
 
 
 def _presentable(incident: Incident) -> Incident:
@@ -137,7 +146,7 @@ def _presentable(incident: Incident) -> Incident:
         title=_safe(incident.title),
         cause=_safe(incident.cause),
         effects=tuple(map(_safe, incident.effects)),
-        evidence=tuple(replace(seen, text=_safe(seen.text, _MAX_EVIDENCE_TEXT)) for seen in evidence),
+        evidence=tuple(map(_safe_observation, evidence)),
     )
 
 

@@ -36,11 +36,13 @@ def _is_only_manager(past: Past, at: float) -> bool:
 def dispatcher_starts(past: Past) -> list[Observation]:
     """Returns the times at which a leader took office. It marks all nodes as unknown until they register again."""
     events = [event for event in past.events["node"] if event.attributes.get("state.new") == "unknown"]
-    return [past.event_observation(run[0]) for run in runs(events, lambda event: event.at, _SAME_ELECTION)]
+    marks = runs(events, lambda event: event.at, _SAME_ELECTION)
+    workers = {node.id for node in past.nodes.values() if node.role != "manager"}
+    return [past.event_observation(run[0]) for run in marks if len(run) > 1 or run[0].id not in workers]
 
 
 def _logged_elections(past: Past) -> Iterator[_Sign]:
-    """A manager also logs an election when it joins or restarts, and learns of a leader that has long been in office."""
+    """A manager that joins or restarts also logs an election, although the leader has long been in office."""
     lines = sorted((*past.logged[Topic.ELECTED], *past.logged[Topic.LEADER_LOST]), key=lambda line: line.at)
     node_ids = {line.fields["member"]: line.node_id for line in lines}
     lost: dict[str, str] = {}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cache
 from itertools import pairwise
 from typing import NamedTuple, TypeVar
 
@@ -13,6 +14,7 @@ from msgspec.structs import replace
 from backends.model import Event, EventSource, Key, Kind, Node, Service, Task
 from backends.model.relay import HELPER, NAME_PREFIX
 from backends.model.service import ONE_OFF_LABEL
+from backends.redaction import redacted_text
 from backends.state.describe import describe
 from backends.state.event_times import fix_removal_times, leader_of, stamped_by
 from backends.state.wording import duration
@@ -87,6 +89,7 @@ class Past:
         self.nodes: dict[str, Node] = {node.id: node for _, node in sources.recorded.nodes} | {**self.snapshot.nodes}
         self.services: dict[str, Service] = {service.id: service for _, service in sources.recorded.services}
         self.services.update(self.snapshot.services)
+        self._redacted = cache(redacted_text)
         self._leader = leader_of(self.snapshot.nodes)
         self._ahead = {id: clock.significant for id, clock in self.snapshot.clocks.items()}
         self._ahead.setdefault(self._leader, self._ahead.get(self.snapshot.node_id, 0.0))
@@ -179,8 +182,8 @@ class Past:
         return f"{self.service_name(task.service_id)}.{task.slot or self.node_name(task.node_id)}"
 
     def task_observation(self, task: Task, text: str = "", at: float | None = None) -> Observation:
-        """Describes a task's last state, or else what ``text`` says about it."""
-        text = text or f"{task.state}{f': {task.error}' if task.error else ''}"
+        """Describes a task's last state, or else what ``text`` says about it. The result is redacted already."""
+        text = text or f"{task.state}{f': {self._redacted(task.error)}' if task.error else ''}"
         return Observation(
             at=at or task.since or task.created or 0.0,
             source=TASK_HISTORY,

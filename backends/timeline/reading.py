@@ -164,7 +164,8 @@ class _NodeReader:
                 self.results[node_id] = problem
                 return
             async with self._slots, asyncio.timeout(self._timeout):
-                engine = await self._cluster.engine_at(node_id)
+                is_primary = node_id == self._cluster.snapshot.node_id
+                engine = self._cluster.engine if is_primary else await self._cluster.engine_at(node_id)
                 node = self.results[node_id] = await self._read_engine(node_id, engine)
         except (BackendError, TimeoutError) as error:
             self.results[node_id] = _unread(error, self._timeout)

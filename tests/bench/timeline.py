@@ -84,9 +84,7 @@ async def _table(containers: int) -> None:
             await _measure("12 h without incidents", cluster, time.time() - 43_200, time.time(), None)
             sources, before = _bad_night(containers), time.process_time()
             count = len(fold_timeline(sources).incidents)
-            print(
-                f"  folding {len(sources.tasks):,} tasks into {count:,} incidents: CPU {time.process_time() - before:.2f} s"
-            )
+            print(f"  {len(sources.tasks):,} tasks, {count:,} incidents: CPU {time.process_time() - before:.2f} s")
             with tempfile.TemporaryDirectory(prefix="bench-") as folder:
                 path = Path(folder, "recording")
                 _simulate(path, snapshot, churn=True)

@@ -1,7 +1,7 @@
 """A scripted night on a swarm of its own: a node dies, an OOM kill, a bad deploy, a crash loop and a drain.
 
 ``night_lab`` starts the swarm with healthy services, and ``play`` breaks them. dnet-tui takes no part in either.
-``python -m tests.lab.night NAME`` does both and leaves the lab running; ``python -m tests.lab --name NAME down`` ends it.
+``python -m tests.lab.night NAME`` does both, and leaves the lab running until ``python -m tests.lab --name NAME down``.
 """
 
 from __future__ import annotations

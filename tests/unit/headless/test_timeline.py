@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
+import tests.fake  # noqa: F401  it registers the scenes
 from tui import cli
 
 Run = Callable[..., tuple[int, str, str]]

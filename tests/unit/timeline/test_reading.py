@@ -1,0 +1,79 @@
+"""Reading a timeline from the demo's engines, and from a recording alone."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from backends.api import Interest
+from backends.engine.client import SdkEngine
+from backends.model import Kind, Service, Snapshot, Task
+from backends.recording.reader import open_recording
+from backends.recording.writer import RecordingWriter
+from backends.replay.cluster import ReplayCluster
+from backends.replay.moment import read_moment
+from backends.timeline import recorded
+from backends.timeline.incident import Timeline
+from backends.timeline.reading import read_timeline
+from tui.demo import DemoCluster, DemoTransport
+from tui.headless.settle import RequiredData, settle
+
+_KINDS = frozenset({Kind.NODE, Kind.SERVICE})
+
+
+@pytest.fixture
+async def cluster() -> AsyncIterator[DemoCluster]:
+    """The demo, with only its manager contacted."""
+    async with contextlib.aclosing(
+        DemoCluster(DemoTransport("demo"), SdkEngine, interest=Interest(kinds=_KINDS))
+    ) as demo:
+        await demo.start()
+        await settle(demo, RequiredData(_KINDS), 60)
+        yield demo
+
+
+async def read(cluster: Any, **options: Any) -> Timeline:
+    timelines = read_timeline(cluster, time.time() - 43_200, time.time(), journal=None, **options)
+    return [timeline async for timeline in timelines][-1]
+
+
+async def test_no_node_is_contacted_and_each_is_a_gap(cluster: DemoCluster) -> None:
+    timeline = await read(cluster, node_logs=False)
+
+    assert (dict(cluster.snapshot.links), timeline.pending) == ({}, ())
+    unread = {gap.lane.id for gap in timeline.gaps if gap.lane and gap.source == "engine"}
+    assert unread == cluster.snapshot.nodes.keys() - {cluster.snapshot.node_id}
+    assert "rollback" in {incident.kind for incident in timeline.incidents}
+
+
+async def test_a_recording_is_enough_and_a_busy_one_is_read_in_part(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # GIVEN ten recorded hours in which db failed once an hour, and Swarm kept no history
+    start, service = time.time() - 36_500, Service(id="db", name="db", replicas=1)
+    with RecordingWriter(tmp_path / "recording", "test") as writer:
+        for hour in range(10):
+            at = start + 3600 * hour
+            task = Task(id=f"t{hour}", service_id="db", slot=1, container_id="c", state="running", created=at, since=at)
+            ended = replace(task, state="failed", desired_state="shutdown", exit_code=1, since=at + 3590)
+            for version in (task, ended):
+                writer.write(version.since, Snapshot(services={"db": service}, tasks={task.id: version}))
+    recording = open_recording(tmp_path / "recording")
+
+    # WHEN
+    async with contextlib.aclosing(ReplayCluster(recording, read_moment(recording, start + 1, (), ()))) as replay:
+        timeline = await read(replay, recording=recording)
+        monkeypatch.setattr(recorded, "_MAX_CHANGES", 1)
+        limited = await read(replay, recording=recording)
+
+    # THEN
+    assert [each.summary for each in timeline.incidents[:-1]] == ["db failed: exit 1; db was down for 10 s"] * 9
+    assert [(gap.source, gap.total) for gap in timeline.gaps] == [("recording", True)] * 2
+    assert len(limited.incidents) == 1
+    assert "recorded tasks" in {gap.source for gap in limited.gaps}
