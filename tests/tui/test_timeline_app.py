@@ -182,8 +182,9 @@ async def test_the_overview_reports_since_the_last_visit(
         times.append(NOW + HOUR)
         await pilot.pause(0.1)
         assert stored_time() == NOW
-        while stored_time() != NOW + HOUR:
-            await pilot.press("down")
+        async with asyncio.timeout(60):
+            while stored_time() != NOW + HOUR:
+                await pilot.press("down")
 
 
 async def test_filtered_events_still_say_what_is_missing() -> None:

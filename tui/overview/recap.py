@@ -49,13 +49,13 @@ class Recap(Struct, frozen=True):
         return ((text, ""), *hints.keys((key, "timeline") if key else (":timeline", "opens")))
 
     def lines(self, now: float, cells: int, height: int) -> list[Line]:
-        """Renders the worst incidents."""
+        """Renders the worst incidents, oldest first."""
         timeline = self.timeline
         if not timeline.incidents:
             if timeline.gaps or timeline.pending:
                 return [(bullet("unknown"), ("No incidents found, but parts of this period are unknown.", "muted"))]
             return [(bullet("check"), ("No incidents.", "muted"))]
-        worst = sorted(timeline.incidents, key=_order)[:height]
+        worst = sorted(sorted(timeline.incidents, key=_order)[:height], key=lambda incident: incident.start)
         times = [moment(incident.start, now, seconds=False) for incident in worst]
         time_width = max(map(len, times), default=0)
         return [

@@ -56,7 +56,7 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
         preview=_preview,
         run=with_arguments(_location, lambda context, location: context.ui.go(location)),
     ),
-    page_key("overview.timeline", "timeline", "Opens the timeline from the time that you last looked.", "h"),
+    page_key("overview.timeline", "past incidents", "Opens the timeline from the time that you last looked.", "h"),
     page_key(
         "timeline.open",
         "evidence",

@@ -209,7 +209,7 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         """Returns the time of most interest in a cell: the start of an incident, or else a recorded moment."""
         within = self.window.period_of(cell, self.cells)
         for incident in sorted(history.incidents if history else (), key=rank):
-            if within.start <= incident.start < within.end:
+            if self.window.cells_of(incident.start, incident.start, self.cells) == range(cell, cell + 1):
                 return incident.start
         for start, end in self.timeline.recorded:
             if within.overlaps(start, end):

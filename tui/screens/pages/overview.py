@@ -45,7 +45,7 @@ class OverviewPage(ListPage):
         super().__init__(location, FINDINGS)
         self.body = LinesView(id="body", margin=0)
         self.recap_rule = TitleRule(id="recap-rule")
-        self.recap_view = LinesView(id="recap")
+        self.recap_view = LinesView(id="recap", margin=2)
         self.recap_view.can_focus = False
         self._recap: Recap | None = None
         self._recap_started = False
@@ -163,7 +163,7 @@ class OverviewPage(ListPage):
             self.recap_rule.show(
                 self._recap.title(ctx.now), self._recap.counts(height, self.ui.keymap.key("overview.timeline"))
             )
-            self.recap_view.show(self._recap.lines(ctx.now, self.size.width - 3, height))
+            self.recap_view.show(self._recap.lines(ctx.now, self.size.width - 4, height))
         elif not self._recap_started and self.is_listed(ctx) and session.replay is None:
             self._recap_started = True
             self.ui.start_task(self._read_recap(), "past incidents")
