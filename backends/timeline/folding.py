@@ -32,6 +32,8 @@ _FIRST_EVIDENCE, _LAST_EVIDENCE = 15, 25
 _MAX_TEXT, _MAX_EVIDENCE_TEXT = 300, 1000
 #: Seconds after a drain or a deploy within which its tasks stop.
 _STOPPING = 60.0
+#: A recording from elsewhere may hold any time. Later ones cannot be formatted.
+_LATEST = 3e10
 
 
 def fold_timeline(sources: Sources) -> Timeline:
@@ -74,6 +76,8 @@ def fold_timeline(sources: Sources) -> Timeline:
 
 
 def _is_in_period(past: Past, incident: Incident) -> bool:
+    if not 0 <= incident.start <= (incident.end or incident.start) <= _LATEST:
+        return False
     if incident.kind is IncidentKind.NODE_DRAINED:
         return past.is_current(incident.start)
     return incident.start <= past.until and (incident.end is None or incident.end >= past.since)
@@ -135,7 +139,9 @@ def _safe_observation(seen: Observation) -> Observation:
 
 def _presentable(incident: Incident) -> Incident:
     """Orders, limits and redacts an incident's texts."""
-    evidence = sorted(dict.fromkeys(incident.evidence), key=lambda seen: seen.at)
+    evidence = sorted(
+        (seen for seen in dict.fromkeys(incident.evidence) if 0 <= seen.at <= _LATEST), key=lambda seen: seen.at
+    )
     if (omitted := len(evidence) - _FIRST_EVIDENCE - _LAST_EVIDENCE) > 1:
         text = f"{plural(omitted, 'more observation')} left out"
         evidence[_FIRST_EVIDENCE:-_LAST_EVIDENCE] = [

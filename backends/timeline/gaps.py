@@ -22,6 +22,8 @@ _GROUPS = "Add your user to the group adm or systemd-journal there, or set ssh_s
 def events_start(past: Past, node_id: str) -> tuple[float, str]:
     """Returns the time from which an engine's buffer is complete, and why it has no earlier events."""
     node = past.read[node_id]
+    if node.unread is not None:
+        return math.inf, node.unread.reason
     local = [event.time for event in node.events if event.scope != "swarm"]
     oldest = min(local or [event.time for event in node.events], default=None)
     if oldest is not None and len(node.events) >= _FULL_BUFFER:
@@ -122,6 +124,8 @@ def _all_gaps(past: Past) -> Iterator[HistoryGap]:
 def _node_gaps(past: Past, lane: Key, node: NodeSources, swarm_start: float) -> Iterator[HistoryGap]:
     start, reason = events_start(past, lane.id)
     gap = HistoryGap(start=past.since, end=start, lane=lane, source=EVENTS, reason=reason, hint=_RECORD)
+    if node.unread is not None:
+        gap = replace(gap, source="engine", hint=node.unread.hint)
     yield from _split(gap, min(swarm_start, past.log_start(lane.id)))
     if node.uninspected:
         reason = f"{node.uninspected} stopped containers were not inspected"

@@ -64,7 +64,8 @@ def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list
         _add_evictions(past, node_id, of_node)
         _add_returns(past, node_id, of_node)
         _add_current_state(past, node_id, of_node)
-        for restart in (_restarts if node_id in past.read else _restarts_in_tasks)(past, node_id):
+        is_read = node_id in past.read and (past.read[node_id].unread is None or past.log_start(node_id) < math.inf)
+        for restart in (_restarts if is_read else _restarts_in_tasks)(past, node_id):
             _add_restart(restart, of_node)
         by_node[node_id] = of_node
     managers = [by_node[id] for id, node in past.nodes.items() if node.role == "manager"]
@@ -274,7 +275,7 @@ def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> Non
 
 
 def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
-    """Yields the reboots and engine restarts of a node since it joined the swarm."""
+    """Yields the reboots and engine restarts of a node since it joined, and the shutdown of an engine that is gone."""
     sources, node, name = past.read[node_id], past.nodes.get(node_id), past.node_name(node_id)
     joined = (past.swarm_time(node.created) if node is not None else None) or -math.inf
     if sources.first_start is not None:
@@ -314,7 +315,7 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
         elif step == "start":
             yield current
             current = None
-    if current is not None and current.kind is IncidentKind.NODE_REBOOTED:
+    if current is not None and (current.kind is IncidentKind.NODE_REBOOTED or sources.unread is not None):
         yield current
 
 
@@ -351,7 +352,10 @@ def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
         if not (is_outage or is_repeated):
             continue
         was_stopped = bool(restart.cause) and restart.start < episode.start
-        if restart.kind is IncidentKind.NODE_REBOOTED or (was_stopped and episode.kind is IncidentKind.NODE_LOST):
+        if restart.restarted is None:
+            episode.cause = "its engine was told to shut down" if was_stopped else episode.cause
+            episode.started_earlier &= not was_stopped
+        elif restart.kind is IncidentKind.NODE_REBOOTED or (was_stopped and episode.kind is IncidentKind.NODE_LOST):
             episode.kind, episode.cause = restart.kind, restart.cause
             episode.started_earlier &= not was_stopped
             episode.notes += restart.notes
@@ -363,7 +367,8 @@ def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
         episode.restarted = episode.restarted or restart.restarted
         episode.evidence += restart.evidence
         return
-    episodes.append(restart)
+    if restart.restarted is not None:
+        episodes.append(restart)
 
 
 def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: Sequence[tuple[float, float]]) -> None:
@@ -382,7 +387,7 @@ def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: 
             title = f"{past.node_name(node_id)} missed {plural(sum(line.similar for line in run), 'heartbeat')}"
             episode = Episode(kind=IncidentKind.NODE_LOST, node_id=node_id, start=first, end=run[-1].at, title=title)
             episodes.append(episode)
-        elif episode.kind is IncidentKind.NODE_LOST:
+        elif episode.kind is IncidentKind.NODE_LOST and "shut down" not in episode.cause:
             episode.cause, episode.start = "its heartbeats did not reach a manager", min(episode.start, first)
         episode.evidence += [line.observation for line in run]
 
@@ -441,6 +446,8 @@ def episode_incident(past: Past, episode: Episode) -> Incident:
         IncidentKind.TASKS_MOVED: f"Swarm took all tasks off {name}, for an unknown reason",
     }[kind]
     effects = [f"it was down for {length}"] if length and kind is not IncidentKind.NODE_LOST else []
+    if episode.end is None and kind in (IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED):
+        effects.append("it is still down")
     moved = [task for task in episode.moved if past.successors[task.id].node_id not in ("", episode.node_id)]
     waiting = len(episode.moved) - len(moved)
     is_recorded = past.recorded_from(episode.start) < math.inf

@@ -158,24 +158,34 @@ class _NodeReader:
     async def read(self, node_id: str) -> None:
         self.results[node_id] = Unread("still being read")
         try:
-            async with asyncio.timeout(self._timeout):
-                problem = await self._wait_for_link(node_id)
-            if problem is not None:
-                self.results[node_id] = problem
-                return
-            async with self._slots, asyncio.timeout(self._timeout):
-                is_primary = node_id == self._cluster.snapshot.node_id
-                engine = self._cluster.engine if is_primary else await self._cluster.engine_at(node_id)
-                node = self.results[node_id] = await self._read_engine(node_id, engine)
-        except (BackendError, TimeoutError) as error:
-            self.results[node_id] = _unread(error, self._timeout)
-            return
+            node = self.results[node_id] = await self._read_if_connected(node_id)
         finally:
             if node_id == self._sources.snapshot.node_id:
                 self.primary_responded.set()
-        if self._logs:
-            async with self._slots:
-                self.results[node_id] = replace(node, host=await self._read_host(node_id, engine))
+        if not self._logs:
+            return
+        if isinstance(node, Unread):
+            # The login may work although the engine does not, and then the logs say why.
+            link = self._cluster.nodes.link(node_id) if self._cluster.nodes is not None else None
+            if link is None or link.lacks(Capability.COMMANDS):
+                return
+            node = NodeSources(unread=node)
+        async with self._slots:
+            self.results[node_id] = replace(node, host=await self._read_host(node_id))
+
+    async def _read_if_connected(self, node_id: str) -> NodeSources | Unread:
+        try:
+            async with asyncio.timeout(self._timeout):
+                if (problem := await self._wait_for_link(node_id)) is not None:
+                    return problem
+            async with self._slots, asyncio.timeout(self._timeout):
+                return await self._read_engine(node_id, await self._engine(node_id))
+        except (BackendError, TimeoutError) as error:
+            return _unread(error, self._timeout)
+
+    async def _engine(self, node_id: str) -> Engine:
+        is_primary = node_id == self._cluster.snapshot.node_id
+        return self._cluster.engine if is_primary else await self._cluster.engine_at(node_id)
 
     async def _wait_for_link(self, node_id: str) -> Unread | None:
         """Returns why a node's engine cannot be read, once its connection has succeeded, failed or needs the user."""
@@ -240,22 +250,20 @@ class _NodeReader:
         is_recent = age <= self._sources.now - self._sources.since + _MARGIN
         return container.state in ("exited", "dead") and is_recent and container.exit_code != 0
 
-    async def _read_host(self, node_id: str, engine: Engine) -> HostReport | Unread:
+    async def _read_host(self, node_id: str) -> HostReport | Unread:
         nodes, snapshot, ahead = self._cluster.nodes, self._cluster.snapshot, self._ahead(node_id)
-        if nodes is None and (
-            error := engine.link.lacks(Capability.COMMANDS, snapshot.engines.get(node_id, snapshot.engine))
-        ):
-            return _unread(error, self._timeout)
         now = time.time() + ahead
         since, until = self._sources.since + ahead - _MARGIN, self._sources.until + ahead + _MARGIN
         command = log_command(since, until, now, sudo=self._cluster.inside.may_use_sudo(node_id))
         try:
-            run = (
-                engine.link.run(command, limit=self._timeout)
-                if nodes is None
-                else nodes.run(node_id, command, limit=self._timeout)
-            )
-            return await asyncio.to_thread(parse_report, (await run).stdout, now)
+            if nodes is not None:
+                done = await nodes.run(node_id, command, limit=self._timeout)
+            else:
+                link = (await self._engine(node_id)).link
+                if error := link.lacks(Capability.COMMANDS, snapshot.engines.get(node_id, snapshot.engine)):
+                    raise error
+                done = await link.run(command, limit=self._timeout)
+            return await asyncio.to_thread(parse_report, done.stdout, now)
         except BackendError as failure:
             return _unread(failure, self._timeout)
 

@@ -22,6 +22,8 @@ class Unread:
 class NodeSources:
     """What one node still holds. Times are by its own clock."""
 
+    unread: Unread | None = None
+    """Set if the engine did not respond, so that there is only ``host``."""
     events: Sequence[Event] = ()
     """The engine's whole buffer, in its order."""
     containers: Sequence[tuple[Container, ContainerDetail]] = ()

@@ -154,6 +154,21 @@ def test_an_engine_restart_and_a_cut_cable(swarm: Lab) -> None:
     assert cut.only("node-lost")["cause"] == "its heartbeats did not reach a manager"
 
 
+def test_the_log_of_a_stopped_engine_is_read_over_ssh(swarm: Lab) -> None:
+    time.sleep(35)  # so that it is not part of an earlier outage
+    started, worker = time.time(), swarm.nodes["worker"]
+    worker.shut_engine()
+    until(lambda: "worker" not in swarm.ready_nodes(), "the worker down")
+
+    report = since_then(swarm, started)
+    worker.start_engine()
+    until(lambda: states(swarm, "db")[-1] == "running", "db again")
+
+    lost = report.only("node-lost")
+    assert (lost["title"], lost["cause"], lost["end"]) == ("worker is down", "its engine was told to shut down", None)
+    assert report.gaps_of("worker").keys() == {"engine", "kernel log"}
+
+
 @pytest.mark.skipif(not (_JOURNALD.exists() and shutil.which("journalctl")), reason="needs systemd's journald")
 def test_the_journal_is_read_by_members_of_its_group(swarm: Lab) -> None:
     # GIVEN a node whose engine and kernel log to a real journald, and a container that forges the engine's message

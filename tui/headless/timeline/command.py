@@ -25,6 +25,8 @@ from tui.options import UsageError
 
 _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
 _DEFAULT_SINCE = "12h"
+#: Seconds that a node may take to search its logs.
+_LOG_TIMEOUT = 30.0
 #: The fewest characters of an ID that select an object.
 _MIN_ID = 4
 
@@ -35,10 +37,11 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     cluster = connection.cluster
     settled = await settle(cluster, _NEED, args.timeout)
     until = until or time.time()
+    timeout = args.timeout if args.timeout_given else max(args.timeout, _LOG_TIMEOUT)
     recording = _open_recording(connection)
     try:
         timelines = read_timeline(
-            cluster, since, until, journal=connection.journal_path, recording=recording, timeout=args.timeout
+            cluster, since, until, journal=connection.journal_path, recording=recording, timeout=timeout
         )
         async with contextlib.aclosing(timelines):
             async for timeline in timelines:
