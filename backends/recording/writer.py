@@ -64,6 +64,8 @@ class RecordingWriter:
         """Takes the lock. ``report`` receives a message whenever a file is set aside."""
         self.path, self._name, self._limits, self._report = path, name, limits, report
         self._metrics_interval = metrics_interval
+        self._share = limits.size // 16
+        """Most bytes that are added between two key frames."""
         self._redacted = Redactor()
         self._lock: int | None = lock_recording(path)
         self._database: Database | None = None
@@ -101,13 +103,14 @@ class RecordingWriter:
             os.close(removed)
         database = Database.for_writing(self.path, self._redacted(self._name), shared=True)
         try:
-            log = self._limits.size // 16
-            database.pragma(f"wal_autocheckpoint = {min(256, log // 4 // PAGE_SIZE + 1)}", "journal_size_limit = 0")
+            database.pragma(
+                f"wal_autocheckpoint = {min(256, self._share // 4 // PAGE_SIZE + 1)}", "journal_size_limit = 0"
+            )
             with database.transaction():
                 self._time = max((at for (at,) in database.times(_LAST_TIME)), default=0)
                 self._recorded_events = set(map(identity, stored_events(database, 0, MAX_TIME, _REMEMBERED_EVENTS)))
             compaction.delete_oldest(database, 0, self._target_size)  # the limit may have been lowered
-            database.pragma(f"max_page_count = {(self._limits.size - 2 * log) // PAGE_SIZE}")
+            database.pragma(f"max_page_count = {(self._limits.size - 3 * self._share // 2) // PAGE_SIZE}")
             self._inode = _inode(self.path)
         except RecordingError:
             database.close()
@@ -117,8 +120,8 @@ class RecordingWriter:
 
     @property
     def _target_size(self) -> int:
-        """Leaves room for SQLite's write-ahead log, and for the next rows."""
-        return self._limits.size - min(self._limits.size // 4, 50_000_000 + self._limits.size // 8)
+        """Leaves room for the next rows, and for the write-ahead log, which deleting a period fills with as much."""
+        return self._limits.size - 3 * self._share // 2 - min(2 * self._share, 16_000_000)
 
     def write(
         self, at: float, snapshot: Snapshot, events: Iterable[Event] = (), alarms: Sequence[Alarm] | None = None
@@ -169,7 +172,7 @@ class RecordingWriter:
         return (
             time - self._key_frame > min(_KEY_FRAME_AFTER, self._limits.seconds * 1000 / 24)
             or self._changes_size > max(_KEY_FRAME_SIZE, self._key_frame_size)
-            or self._growth > self._limits.size // 16
+            or self._growth > self._share
         )
 
     def _mappings(self, snapshot: Snapshot, alarms: Sequence[Alarm] | None) -> Iterator[tuple[str, Mapping[Any, Any]]]:

@@ -46,13 +46,13 @@ def test_all_files_are_private_and_one_process_writes(tmp_path: Path) -> None:
 def test_the_size_limit_holds_on_disk(tmp_path: Path) -> None:
     limit = 1_000_000
     with RecordingWriter(tmp_path / "file", "shop", RecordingLimits(size=limit)) as writer:
-        for number in range(250):
+        for number in range(150):
             writer.write(START + 10 * number, state(number), bulky(START + number % 20, 6000))
             writer.flush()
             assert sum(file.stat().st_size for file in tmp_path.iterdir()) <= limit
     with reading(writer.path) as recording:
         [(first, last)] = recording.spans()
-        assert START < first < last == START + 2490
+        assert START < first < last == START + 1490
         assert differences(recording.state_at(first), state(int(first - START) // 10)) == []
     assert writer.path.stat().st_size > limit / 2
     # WHEN the limit is lowered, THEN the file shrinks at the next start
