@@ -99,6 +99,7 @@ def _all_gaps(past: Past) -> Iterator[HistoryGap]:
         yield HistoryGap(start=past.since, end=past.until, source=source, reason=unread.reason, hint=unread.hint)
     if not sources.live:
         yield whole
+        yield replace(whole, source="logs", reason="a recording has no engine or kernel logs", total=False)
         return
     managers = [id for id in past.read if id in past.nodes and past.nodes[id].role == "manager"]
     swarm_start, reason = min((events_start(past, id) for id in managers), default=(math.inf, ""))

@@ -74,6 +74,6 @@ async def test_a_recording_is_enough_and_a_busy_one_is_read_in_part(
 
     # THEN
     assert [each.summary for each in timeline.incidents[:-1]] == ["db failed: exit 1; db was down for 10 s"] * 9
-    assert [(gap.source, gap.total) for gap in timeline.gaps] == [("recording", True)] * 2
+    assert {(gap.source, gap.total) for gap in timeline.gaps} == {("recording", True), ("logs", False)}
     assert len(limited.incidents) == 1
     assert "recorded tasks" in {gap.source for gap in limited.gaps}

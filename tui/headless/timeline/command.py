@@ -89,6 +89,8 @@ def _named(name: str, lanes: Mapping[Key, str], snapshot: Snapshot) -> set[Key]:
     """Returns the lanes of a node, service, stack or container. A task's container stands for its service."""
     keys = {key for key, lane_name in lanes.items() if lane_name == name}
     keys |= {service.key for service in snapshot.services.values() if service.stack == name}
+    removed = (key for key in lanes if key.kind is Kind.SERVICE and key.id not in snapshot.services)
+    keys |= {key for key in removed if lanes[key].startswith(f"{name}_")}  # their stack label is gone
     by_id = not keys and len(name) >= _MIN_ID
     keys |= {key for key in lanes if by_id and key.id.startswith(name)}
     for container in snapshot.containers.values():
