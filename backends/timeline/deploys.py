@@ -35,7 +35,7 @@ _RECORDED_FIELDS = {
 }
 
 
-class _Step(NamedTuple):
+class _UpdateStep(NamedTuple):
     at: float
     state: str
     """A state of ``UpdateStatus``; ``created``, ``removed`` or ``changed``; or ``replaced`` for a task."""
@@ -44,7 +44,7 @@ class _Step(NamedTuple):
 
 
 @dataclass(slots=True, kw_only=True)
-class ServiceUpdate:
+class PastUpdate:
     service_id: str
     start: float
     end: float
@@ -60,8 +60,8 @@ class ServiceUpdate:
         return self.state.startswith("rollback")
 
 
-def find_updates(past: Past) -> list[ServiceUpdate]:
-    steps: dict[str, list[_Step]] = defaultdict(list)
+def find_updates(past: Past) -> list[PastUpdate]:
+    steps: dict[str, list[_UpdateStep]] = defaultdict(list)
     for source in (_from_events, _from_recording, _from_tasks, _from_services):
         for service_id, step in source(past):
             steps[service_id].append(step)
@@ -74,7 +74,7 @@ def find_updates(past: Past) -> list[ServiceUpdate]:
     return updates
 
 
-def _from_events(past: Past) -> Iterator[tuple[str, _Step]]:
+def _from_events(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
     for event in past.events["service"]:
         values = event.attributes
         changes = []
@@ -84,12 +84,12 @@ def _from_events(past: Past) -> Iterator[tuple[str, _Step]]:
             changes.append(f"replicas {values.get('replicas.old', '')} → {values['replicas.new']}")
         state = {"create": "created", "remove": "removed"}.get(event.action) or values.get("updatestate.new", "")
         if state or changes:
-            yield event.id, _Step(event.at, state or "changed", tuple(changes), past.event_observation(event))
+            yield event.id, _UpdateStep(event.at, state or "changed", tuple(changes), past.event_observation(event))
 
 
-def _status_steps(past: Past, service: Service, source: str) -> Iterator[tuple[str, _Step]]:
-    def step(at: float, state: str, text: str) -> tuple[str, _Step]:
-        return service.id, _Step(at, state, (), Observation(at=at, source=source, text=f"{service.name}: {text}"))
+def _status_steps(past: Past, service: Service, source: str) -> Iterator[tuple[str, _UpdateStep]]:
+    def step(at: float, state: str, text: str) -> tuple[str, _UpdateStep]:
+        return service.id, _UpdateStep(at, state, (), Observation(at=at, source=source, text=f"{service.name}: {text}"))
 
     if (created := past.swarm_time(service.created)) is not None:
         yield step(created, "created", "created")
@@ -108,7 +108,7 @@ def _status_steps(past: Past, service: Service, source: str) -> Iterator[tuple[s
         yield step(max(started, ended), status.state, status.message or status.state)
 
 
-def _from_recording(past: Past) -> Iterator[tuple[str, _Step]]:
+def _from_recording(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
     previous: dict[str, Service] = {}
     for at, service in past.sources.recorded.services:
         old, previous[service.id] = previous.get(service.id), service
@@ -131,10 +131,10 @@ def _from_recording(past: Past) -> Iterator[tuple[str, _Step]]:
                 past.swarm_time(service.update.started if service.update and is_new_update else service.updated) or at
             )
             seen = Observation(at=time, source=RECORDING, text=f"{service.name}: {', '.join(changes)}")
-            yield service.id, _Step(time, "changed", tuple(changes), seen)
+            yield service.id, _UpdateStep(time, "changed", tuple(changes), seen)
 
 
-def _from_tasks(past: Past) -> Iterator[tuple[str, _Step]]:
+def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
     for slot in past.slots.values():
         for old, new in pairwise(slot):
             changes = past.sources.task_changes.get(new.id)
@@ -142,10 +142,10 @@ def _from_tasks(past: Past) -> Iterator[tuple[str, _Step]]:
                 changes = (f"image {image_change(old.image, new.image)}",)
             if changes and new.created is not None:
                 seen = past.task_observation(new, f"was created with {', '.join(changes)}", new.created)
-                yield new.service_id, _Step(new.created, "replaced", changes, seen)
+                yield new.service_id, _UpdateStep(new.created, "replaced", changes, seen)
 
 
-def _from_services(past: Past) -> Iterator[tuple[str, _Step]]:
+def _from_services(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
     takeovers = [seen.at for seen in dispatcher_starts(past)] + [line.at for line in past.logged[Topic.ELECTED]]
     node_updates = [
         past.swarm_time(node.updated) or 0.0 for node in past.snapshot.nodes.values() if node.state == "ready"
@@ -161,21 +161,21 @@ def _from_services(past: Past) -> Iterator[tuple[str, _Step]]:
         has_new_task = any((service.id, round(at) + second) in new_tasks for second in (0, 1))
         if service.update or has_new_task or not any(abs(at - takeover) < _TAKEOVER for takeover in takeovers):
             text = f"{service.name} differs from its previous spec: {', '.join(changes)}"
-            yield service.id, _Step(at, "changed", changes, Observation(at=at, source="service", text=text))
+            yield service.id, _UpdateStep(at, "changed", changes, Observation(at=at, source="service", text=text))
 
 
 def _labels(changes: Iterable[str]) -> set[str]:
     return {change.partition(" ")[0] for change in changes}
 
 
-def _fold(past: Past, service_id: str, steps: Sequence[_Step]) -> list[ServiceUpdate]:
-    updates: list[ServiceUpdate] = []
+def _fold(past: Past, service_id: str, steps: Sequence[_UpdateStep]) -> list[PastUpdate]:
+    updates: list[PastUpdate] = []
     for step in steps:
         if step.state == "replaced":
             continue
         update = updates[-1] if updates else None
         if update is None or not _continues(update, step):
-            update = ServiceUpdate(service_id=service_id, start=step.at, end=step.at, state=step.state)
+            update = PastUpdate(service_id=service_id, start=step.at, end=step.at, state=step.state)
             updates.append(update)
         if step.state == "rollback_started" and update.rollback_at is None:
             update.rollback_at, update.is_manual_rollback = step.at, update.state != "updating"
@@ -196,7 +196,7 @@ def _fold(past: Past, service_id: str, steps: Sequence[_Step]) -> list[ServiceUp
     return updates
 
 
-def _continues(update: ServiceUpdate, step: _Step) -> bool:
+def _continues(update: PastUpdate, step: _UpdateStep) -> bool:
     if step.state in ("created", "removed") or update.state in ("created", "removed"):
         return step.state == update.state
     if step.state in ("changed", "updating"):
@@ -208,7 +208,7 @@ def _continues(update: ServiceUpdate, step: _Step) -> bool:
     return update.state not in _ENDS
 
 
-def _add_changes(update: ServiceUpdate, changes: Sequence[str]) -> None:
+def _add_changes(update: PastUpdate, changes: Sequence[str]) -> None:
     """Prefers a source's details, such as ``env A added``, to another's ``env changed``."""
     vague = {
         change for change in update.changes if change.endswith(" changed") and change.split()[0] in _labels(changes)
@@ -218,7 +218,7 @@ def _add_changes(update: ServiceUpdate, changes: Sequence[str]) -> None:
     update.changes = dict.fromkeys((*kept, *(change for change in changes if change.partition(" ")[0] not in known)))
 
 
-def _add_replacement(updates: list[ServiceUpdate], service_id: str, step: _Step) -> None:
+def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateStep) -> None:
     """A task with another spec belongs to the last update before it, unless that changed other things."""
     earlier = [update for update in updates if update.start <= step.at + _SAME_STEP]
     update = earlier[-1] if earlier else None
@@ -235,15 +235,15 @@ def _add_replacement(updates: list[ServiceUpdate], service_id: str, step: _Step)
             update.evidence.append(step.observation)
             return
     changes, evidence = dict.fromkeys(step.changes), [step.observation]
-    update = ServiceUpdate(
+    update = PastUpdate(
         service_id=service_id, start=step.at, end=step.at, state="replaced", changes=changes, evidence=evidence
     )
     updates.insert(len(earlier), update)
 
 
-def claim_failed_updates(updates: Iterable[ServiceUpdate], failures: Iterable[Failure]) -> list[Failure]:
+def claim_failed_updates(updates: Iterable[PastUpdate], failures: Iterable[Failure]) -> list[Failure]:
     """Gives each update that Swarm paused or rolled back the failures of its new tasks. Returns the other failures."""
-    failed: dict[str, list[ServiceUpdate]] = defaultdict(list)
+    failed: dict[str, list[PastUpdate]] = defaultdict(list)
     for update in updates:
         if update.state == "paused" or (update.is_rollback and not update.is_manual_rollback):
             failed[update.service_id].append(update)
@@ -265,7 +265,7 @@ def changes_text(changes: Iterable[str]) -> tuple[str, ...]:
     return (listing(texts),) if texts else ()
 
 
-def update_incident(past: Past, update: ServiceUpdate) -> Incident:
+def update_incident(past: Past, update: PastUpdate) -> Incident:
     name = past.service_name(update.service_id)
     is_ongoing, changes = update.end == math.inf, list(update.changes)
     severity: Severity = "chg"

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from backends.model import Service, Task
 from backends.model.task import BEFORE_RUNNING
-from backends.timeline.deploys import ServiceUpdate
+from backends.timeline.deploys import PastUpdate
 from backends.timeline.nodes import Episode
 from backends.timeline.past import Past
 
@@ -22,7 +22,7 @@ class Downtime(NamedTuple):
     """False if it may have been longer."""
 
 
-class _Run(NamedTuple):
+class _Uptime(NamedTuple):
     """A period in which a task may have been running."""
 
     start: float
@@ -31,9 +31,7 @@ class _Run(NamedTuple):
     is_end_exact: bool
 
 
-def find_downtimes(
-    past: Past, episodes: Iterable[Episode], updates: Iterable[ServiceUpdate]
-) -> dict[str, list[Downtime]]:
+def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[PastUpdate]) -> dict[str, list[Downtime]]:
     """Returns them by service ID, oldest first."""
     gone_by: dict[str, float] = {}
     for episode in episodes:
@@ -41,7 +39,7 @@ def find_downtimes(
         if known:
             ended = (*episode.moved, *(failure.task for failure in episode.failures if failure.task is not None))
             gone_by |= dict.fromkeys((task.id for task in ended), min(known))
-    # Scaling down removes the tasks of the dropped replicas from the history, so earlier periods cannot be judged.
+    # Scaling down removes the tasks of the dropped replicas from the history, so earlier periods are unknown.
     known_from = defaultdict(float, past.pruned)
     for update in updates:
         if any(_is_scale_down(change) for change in update.changes):
@@ -76,7 +74,7 @@ def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:
     return max(tasks, key=lambda task: task.created or 0.0).state not in ("complete", "shutdown")
 
 
-def _running(past: Past, task: Task, gone_by: float) -> _Run | None:
+def _running(past: Past, task: Task, gone_by: float) -> _Uptime | None:
     """``gone_by`` is a time by which the task's node had failed. The node reports the task's end only later."""
     if task.state in BEFORE_RUNNING or task.state == "rejected" or task.created is None:
         return None
@@ -84,10 +82,10 @@ def _running(past: Past, task: Task, gone_by: float) -> _Run | None:
         return None
     start = past.starts.get(task.id, task.created)
     end = past.ended(task) if task.is_over else math.inf
-    return _Run(start, min(end, gone_by), task.id in past.starts, end <= gone_by and end == task.since)
+    return _Uptime(start, min(end, gone_by), task.id in past.starts, end <= gone_by and end == task.since)
 
 
-def _between(runs: Sequence[_Run], should_run: bool) -> Iterator[Downtime]:
+def _between(runs: Sequence[_Uptime], should_run: bool) -> Iterator[Downtime]:
     if not runs:
         return
     last = runs[0]

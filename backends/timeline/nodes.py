@@ -331,7 +331,7 @@ def _restarts_in_tasks(past: Past, node_id: str) -> Iterator[Episode]:
 
 
 def _was_killed(past: Past, node_id: str, restart: float) -> bool:
-    """Judges a restart that no shutdown message precedes. That message may also be older than the period."""
+    """Evaluates a restart that no shutdown message precedes. That message may also be older than the period."""
     if any(line.at < restart - TOLERANCE for line in past.logged_on(Topic.ENGINE_STARTED, node_id)):
         return True
     finished = (

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from backends.model import Kind, Node, Service, Task
+from backends.model import Event, Kind, Node, Service, Task
 from backends.recording.api import RecordedHistory
 from backends.timeline.sources import Recorded
 
@@ -14,6 +14,9 @@ from backends.timeline.sources import Recorded
 _MAX_EVENTS, _MAX_CHANGES, _MAX_LOGS, _LOG_LINES = 20_000, 50_000, 200, 5
 #: Seconds of the newest slice of versions. The rate of its changes decides how much more is loaded.
 _FIRST_SLICE = 1800.0
+
+#: The most killed tasks whose events are looked up, and the seconds around each that are searched.
+_MAX_KILLS, _OOM_WINDOW = 50, 10.0
 
 _Version = tuple[float, str, object]
 
@@ -28,10 +31,11 @@ def read_recorded(recording: RecordedHistory, since: float, until: float) -> Rec
     tasks = _last_versions(versions[Kind.TASK])
     failed = [task.id for task in tasks if task.state == "failed"][-_MAX_LOGS:]
     events = recording.events(since, until, _MAX_EVENTS)
+    events_from = events[0].at if len(events) >= _MAX_EVENTS else 0.0
     return Recorded(
         spans=spans,
-        events=events,
-        events_from=events[0].at if len(events) >= _MAX_EVENTS else 0.0,
+        events=[*_oom_events(recording, tasks, events_from), *events],
+        events_from=events_from,
         versions_from=versions_from if versions_from > since else 0.0,
         nodes=[(at, node) for at, _, node in recording.versions(Kind.NODE, since, until) if isinstance(node, Node)],
         services=[(at, service) for at, _, service in versions[Kind.SERVICE] if isinstance(service, Service)],
@@ -39,6 +43,17 @@ def read_recorded(recording: RecordedHistory, since: float, until: float) -> Rec
         running=[task for _, _, task in versions[Kind.TASK] if isinstance(task, Task) and task.state == "running"],
         last_lines={id: (recording.last_lines(id) or ())[-_LOG_LINES:] for id in failed},
     )
+
+
+def _oom_events(recording: RecordedHistory, tasks: Sequence[Task], before: float) -> Iterator[Event]:
+    """Looks for the cause of exit code 137 among the events that are otherwise not loaded."""
+    killed = [
+        task for task in tasks if task.state == "failed" and task.exit_code == 137 and (task.since or 0.0) < before
+    ]
+    for task in killed[-_MAX_KILLS:]:
+        at = task.updated or task.since or 0.0
+        nearby = recording.events(at - _OOM_WINDOW, at + _OOM_WINDOW, _MAX_EVENTS // 10)
+        yield from (event for event in nearby if event.action == "oom" and event.id == task.container_id)
 
 
 def _newest_versions(

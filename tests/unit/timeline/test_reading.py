@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from backends.api import Interest
 from backends.engine.client import SdkEngine
-from backends.model import Kind, Service, Snapshot, Task
+from backends.model import Event, Kind, Service, Snapshot, Task
 from backends.recording.reader import open_recording
 from backends.recording.writer import RecordingWriter
 from backends.replay.cluster import ReplayCluster
@@ -77,3 +77,23 @@ async def test_a_recording_is_enough_and_a_busy_one_is_read_in_part(
     assert {(gap.source, gap.total) for gap in timeline.gaps} == {("recording", True), ("logs", False)}
     assert len(limited.incidents) == 1
     assert "recorded tasks" in {gap.source for gap in limited.gaps}
+
+
+def test_an_oom_kill_is_found_behind_more_events_than_are_loaded(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def event(at: float, action: str) -> Event:
+        return Event(time=at, time_nano=int(at * 1e9), type="container", action=action, id="c")
+
+    monkeypatch.setattr(recorded, "_MAX_EVENTS", 20)
+    start = time.time() - 1000
+    killed = Task(id="t", service_id="db", container_id="c", state="failed", exit_code=137, since=start)
+    snapshot = Snapshot(tasks={"t": killed})
+    with RecordingWriter(tmp_path / "recording", "test") as writer:
+        writer.write(start, snapshot, [event(start, "oom")])
+        writer.write(start + 600, snapshot, [event(start + 500 + number, "exec_die") for number in range(30)])
+
+    with contextlib.closing(open_recording(tmp_path / "recording")) as recording:
+        events = recorded.read_recorded(recording, start - 10, time.time()).events
+
+    assert [each.action for each in events] == ["oom", *["exec_die"] * 20]
