@@ -49,6 +49,7 @@ class Shot:
     ascii: bool = False
     contexts: tuple[str, ...] = ("demo",)
     without_ssh: tuple[str, ...] | None = None
+    scene: str = "quiet"
 
 
 SMALL = (80, 24)
@@ -93,6 +94,9 @@ SHOTS: tuple[Shot, ...] = (
     Shot("topology-160x48", "topology", ("j", "j")),
     Shot("topology-80x24", "topology", size=SMALL),
     Shot("events-160x48", "events"),
+    Shot("timeline-160x48", "timeline", ("G",), without_ssh=(), scene="night"),
+    Shot("timeline-80x24", "timeline", ("G",), SMALL, without_ssh=(), scene="night"),
+    Shot("replay-80x24", "overview", ("colon", *"at 03:12:40", "enter"), SMALL, scene="night"),
     Shot("logs-160x48", "services", ("slash", *"shop_api", "enter", "l")),
     Shot("dock-160x48", "services", DOCKED),
     Shot("dock-80x24", "services", DOCKED, SMALL),
@@ -164,7 +168,8 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
     engine = lambda transport: SdkEngine(transport, clock=FrozenClock(now))  # noqa: E731
 
     def session(name: str) -> Session:
-        cluster = DemoCluster(SharedTransport(server), engine, without_ssh=shot.without_ssh, routes=DemoRoutes)
+        transport = SharedTransport(server)
+        cluster = DemoCluster(transport, engine, without_ssh=shot.without_ssh, routes=DemoRoutes)
         return Session(
             cluster=cluster,
             context=name,
@@ -172,6 +177,7 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
             demo=name == "demo",
             mark="production" if name == "prod" else "",
             clock=FrozenClock(now),
+            open_recording=transport.open_recording,
             host_connector=lambda: FakeHostConnector(cluster),
         )
 
@@ -196,15 +202,16 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
 
 
 async def _settle(app: DnetApp, pilot: object) -> None:
-    """Waits until the screen has loaded and has not changed for half a second."""
+    """Waits until the screen has loaded and has stopped changing."""
     last, since = "", time.monotonic()
+    pause = 1.6 if app.clusters.current.nav.location.view == "overview" else 0.6  # its past incidents come later
     deadline = since + 15
     while time.monotonic() < deadline:
         await asyncio.sleep(0.1)
         seen = "\n".join(str(strip.text) for strip in app.screen._compositor.render_strips())
         if seen != last:
             last, since = seen, time.monotonic()
-        elif time.monotonic() - since > 0.6 and not any(word in seen.lower() for word in BUSY):
+        elif time.monotonic() - since > pause and not any(word in seen.lower() for word in BUSY):
             return
     sys.exit(f"the screen is still loading or changing after 15 s:\n{last}")
 
@@ -214,14 +221,15 @@ async def main(names: Sequence[str]) -> None:
     unknown = set(names) - {shot.name for shot in SHOTS}
     if unknown:
         sys.exit(f"no screenshot {', '.join(sorted(unknown))}; there are {', '.join(shot.name for shot in SHOTS)}")
-    server = ThreadedFakeServer("quiet").start()
-    try:
-        now = server.call(lambda fake: fake.world.now())
-        for shot in SHOTS:
-            if not names or shot.name in names:
-                await take(shot, server, now)
-    finally:
-        server.stop()
+    for scene in ("quiet", "night"):
+        server = ThreadedFakeServer(scene).start()
+        try:
+            now = server.call(lambda fake: fake.world.now())
+            for shot in SHOTS:
+                if shot.scene == scene and (not names or shot.name in names):
+                    await take(shot, server, now)
+        finally:
+            server.stop()
 
 
 if __name__ == "__main__":

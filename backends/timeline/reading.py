@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import AsyncGenerator, Awaitable, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar, cast
@@ -47,6 +47,7 @@ async def read_timeline(
     recording: RecordedHistory | None = None,
     node_logs: bool = True,
     timeout: float = 20.0,
+    clock: Callable[[], float] = time.time,
 ) -> AsyncGenerator[Timeline, None]:
     """Yields what the primary engine knows, and then more as nodes respond. The last timeline has no ``pending``.
 
@@ -55,7 +56,7 @@ async def read_timeline(
     ``timeout`` seconds is a gap. Without a live engine, as in a replay, only ``recording`` is read.
     """
     sources = Sources(
-        since=since, until=until, now=time.time(), snapshot=cluster.snapshot, live=bool(cluster.engine.api_version)
+        since=since, until=until, now=clock(), snapshot=cluster.snapshot, live=bool(cluster.engine.api_version)
     )
     if recording is not None:
         sources = await asyncio.to_thread(_with_recording, sources, recording)
@@ -252,7 +253,7 @@ class _NodeReader:
 
     async def _read_host(self, node_id: str) -> HostReport | Unread:
         nodes, snapshot, ahead = self._cluster.nodes, self._cluster.snapshot, self._ahead(node_id)
-        now = time.time() + ahead
+        now = self._sources.now + ahead
         since, until = self._sources.since + ahead - _MARGIN, self._sources.until + ahead + _MARGIN
         command = log_command(since, until, now, sudo=self._cluster.inside.may_use_sudo(node_id))
         try:

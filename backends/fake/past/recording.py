@@ -77,7 +77,7 @@ class DemoRecording:
             if name == host.node_id or any(key.startswith(name) for key in host.containers):
                 samples = [_load(world, host, at - STEP * steps) for steps in reversed(range(SHORT))]
                 if name == host.node_id:
-                    return [Load(sample.cpu, sample.memory_used) for sample in samples]
+                    return [Load(sample.cpu / sample.cores, sample.memory_used) for sample in samples]
                 return [sample.containers[name] for sample in samples if name in sample.containers]
         return ()
 

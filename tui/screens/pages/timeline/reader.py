@@ -52,8 +52,9 @@ async def readings(
         recording = await asyncio.to_thread(ui.session.open_recording)
     except BackendError as error:
         on_problem(f"{error} {error.hint}".strip())
+    journal, clock = ui.session.journal, ui.session.clock
     reading = read_timeline(
-        ui.cluster, since, until, journal=ui.session.journal, recording=recording, node_logs=node_logs
+        ui.cluster, since, until, journal=journal, recording=recording, node_logs=node_logs, clock=clock
     )
     try:
         async with aclosing(reading):
