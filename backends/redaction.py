@@ -267,6 +267,18 @@ def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) ->
     return result[len(program) :]
 
 
+def secrets_in(arguments: Sequence[str]) -> Iterator[str]:
+    """Yields the parts of variables and arguments that ``redacted_arguments`` hides."""
+    for word, redacted in zip(arguments, redacted_arguments(arguments), strict=True):
+        if redacted != word and HIDDEN in redacted:
+            first, *between, last = redacted.split(HIDDEN)
+            rest = word[len(first) : len(word) - len(last)]
+            for kept in filter(None, between):
+                secret, _, rest = rest.partition(kept)
+                yield secret
+            yield rest
+
+
 def redacted_body(body: Any, field: str = "") -> Any:
     """Returns a copy of Engine API JSON with secrets, such as passwords, replaced by ``***``.
 

@@ -215,11 +215,9 @@ class Composition:
 
 
 def _open_recording(cluster: Cluster) -> RecordedHistory | None:
-    from backends.recording.location import recording_path
-    from backends.recording.reader import open_recording
+    from backends.recording.reader import open_recording_of
 
-    path = recording_path(Path(folders.state()), cluster.snapshot)
-    return open_recording(path) if os.path.exists(path) else None
+    return open_recording_of(Path(folders.state()), cluster.snapshot)
 
 
 def _file_session(options: StartOptions) -> Session:

@@ -130,6 +130,8 @@ class Database:
         return self
 
     def close(self) -> None:
+        if self._read_only:
+            self._deadline = 0.0  # ends a read in another thread, instead of waiting for it
         with self._lock, contextlib.suppress(sqlite3.Error):
             self._sql.close()
 

@@ -23,7 +23,7 @@ _ENVIRONMENTS = 3
 
 
 class LastLinesFetcher:
-    """Passes the task's ID, the lines, and the variables of its service's recent specs to ``on_lines``."""
+    """Passes the task's ID, the lines, and the variables and commands of its service's recent specs to ``on_lines``."""
 
     def __init__(self, cluster: Cluster, on_lines: Callable[[str, Sequence[str], Sequence[str]], None]) -> None:
         self._cluster, self._on_lines = cluster, on_lines
@@ -41,8 +41,10 @@ class LastLinesFetcher:
             if kind is Kind.SERVICE:
                 if (service := snapshot.services.get(id)) is None:
                     self._environments.pop(id, None)
-                elif service.env not in self._environments.setdefault(id, deque(maxlen=_ENVIRONMENTS)):
-                    self._environments[id].append(service.env)
+                    continue
+                environment = (*service.env, *service.command, *service.args)
+                if environment not in self._environments.setdefault(id, deque(maxlen=_ENVIRONMENTS)):
+                    self._environments[id].append(environment)
             elif kind is Kind.TASK:
                 if (task := snapshot.tasks.get(id)) is None:
                     self._seen.discard(id)
@@ -67,6 +69,8 @@ class LastLinesFetcher:
         snapshot = self._cluster.snapshot
         link = snapshot.links.get(task.node_id, snapshot.link)
         is_direct = task.container_id in snapshot.containers and link.state is LinkState.LIVE
+        if not is_direct and task.node_id in snapshot.nodes and snapshot.nodes[task.node_id].state == "down":
+            return None  # the manager would wait for the node, and so would the other tasks
         key = Key(Kind.CONTAINER, task.container_id) if is_direct else task.key
         lines: deque[str] = deque(maxlen=LINES)
         is_complete = False

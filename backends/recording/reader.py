@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from operator import attrgetter, itemgetter
@@ -15,6 +16,7 @@ from backends.recording import values
 from backends.recording.chunks import MAX_TIME, REMOVED, Chunk, milliseconds
 from backends.recording.database import Database
 from backends.recording.errors import InvalidContent, RecordingError
+from backends.recording.location import recording_path
 from backends.recording.metrics import MAX_CONTAINERS, THINNED_INTERVAL, StoredSample, samples_of
 from backends.recording.values import decode, decode_all
 from backends.state.alarms import Alarm
@@ -36,6 +38,12 @@ _MAX_RESULT = 256 << 20
 def open_recording(path: Path) -> RecordedHistory:
     """Opens a file for reading, from any thread. Raises ``RecordingError``."""
     return RecordingReader(Database.for_reading(path))
+
+
+def open_recording_of(state_folder: Path, snapshot: Snapshot) -> RecordedHistory | None:
+    """Opens a live cluster's recording, if it has one. Raises ``RecordingError``."""
+    path = recording_path(state_folder, snapshot)
+    return open_recording(path) if os.path.exists(path) else None
 
 
 class RecordingReader:

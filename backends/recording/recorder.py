@@ -78,10 +78,9 @@ class ClusterRecorder:
         rules: tuple[Rule, ...] = RULES,
         on_start: Callable[[Path], None] = lambda _: None,
         on_notice: Callable[[str], None] = lambda _: None,
-        commit_interval: float = COMMIT_INTERVAL,
     ) -> None:
         self._cluster, self._folder, self._name, self._limits = cluster, state_folder, name, limits
-        self._on_start, self._on_notice, self._interval = on_start, on_notice, commit_interval
+        self._on_start, self._on_notice = on_start, on_notice
         self._alarms = Alarms(rules=rules)
         self._batch = _Commit()
         self._seen_events = self._alarm_events = 0
@@ -92,7 +91,7 @@ class ClusterRecorder:
         self._problem = ""
 
     async def run(self) -> None:
-        """Records until cancelled. Raises ``RecordingError`` if another process is recording, or no file can be had."""
+        """Records until cancelled. Raises ``RecordingError`` if the file is locked or cannot be used."""
         loop = asyncio.get_running_loop()
         await self._wait_until(lambda snapshot: snapshot.link.state is LinkState.LIVE and snapshot.engine is not None)
         with ThreadPoolExecutor(1, "recorder") as thread:
@@ -129,14 +128,14 @@ class ClusterRecorder:
             linked: object = None
             while recording_path(self._folder, snapshot := self._cluster.snapshot) == path:
                 if snapshot.nodes is not linked:
-                    link_managers(path, snapshot)
+                    await loop.run_in_executor(thread, link_managers, path, snapshot)
                     linked = snapshot.nodes
                 self._sample()
                 batch, self._batch = self._batch, _Commit()
                 if notice := await asyncio.shield(loop.run_in_executor(thread, self._store, batch)):
                     self._on_notice(notice)
                 try:
-                    await asyncio.sleep(_RETRY_DELAY if self._problem else self._interval)
+                    await asyncio.sleep(_RETRY_DELAY if self._problem else COMMIT_INTERVAL)
                 except asyncio.CancelledError:
                     self._capture()
                     raise
@@ -190,7 +189,7 @@ class ClusterRecorder:
             pass  # the first write tries again, and reports it
 
     def _store(self, batch: _Commit) -> str:
-        """Writes and commits a batch. Returns a message if writing has begun or ceased to fail."""
+        """Writes and commits a batch. Returns a message when writing fails or recovers."""
         writer, before = self._writer, self._problem
         if writer is None:
             return ""

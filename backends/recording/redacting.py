@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import dataclasses
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import lru_cache
+import re
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, lru_cache
 from typing import Any, TypeVar, cast
 
 import msgspec
@@ -15,10 +16,10 @@ from backends.recording.values import MAX_FLOAT, MAX_INT
 from backends.redaction import (
     HIDDEN,
     is_secret_name,
-    redacted_argument,
     redacted_arguments,
     redacted_text,
     redacted_value,
+    secrets_in,
 )
 
 T = TypeVar("T")
@@ -29,6 +30,8 @@ _CACHED = 50_000
 _MAX_TEXT = 65_536
 #: Shorter secrets, such as ``true``, would also match ordinary words of a log.
 _MIN_SECRET = 6
+_END_OF_KEY = re.compile(r"-----END [A-Z ]{0,20}PRIVATE KEY")
+_BASE64_LINE = re.compile(r"(?<![A-Za-z0-9+/=])[A-Za-z0-9+/=]++$", re.MULTILINE)
 
 
 class Redactor:
@@ -39,6 +42,7 @@ class Redactor:
         self._pair: Callable[[str, str], tuple[str, str]] = lru_cache(_CACHED)(self._redacted_pair)
         self._is_secret_name = lru_cache(_CACHED)(is_secret_name)
         self._arguments = lru_cache(_CACHED)(_arguments)
+        self._secret_fields = cache(_secret_fields)
 
     def __call__(self, value: T) -> T:
         return cast("T", self._walk(value))
@@ -57,6 +61,8 @@ class Redactor:
             fields = dict(zip(value.__struct_fields__, map(self._walk, msgspec.structs.astuple(value)), strict=True))
             if isinstance(value, Service):  # the command determines which of the arguments are passwords
                 fields["args"] = self._arguments(value.args, value.command)
+            for name in self._secret_fields(kind):
+                fields[name] = fields[name] and HIDDEN if isinstance(fields[name], str) else fields[name]
             return kind(**fields)
         if kind is tuple or kind is list:
             is_text = value and all(type(member) is str for member in value)
@@ -83,17 +89,24 @@ class Redactor:
         return self._text(name), value if is_public else _storable(redacted_value(name, value))
 
 
-def redacted_lines(lines: Sequence[str], environment: Iterable[str] = ()) -> list[str]:
+def redacted_lines(lines: Sequence[str], environment: Sequence[str] = ()) -> list[str]:
     """Redacts log lines. They are one text, because a private key spans several.
 
-    The secrets in the program's ``environment`` are hidden wherever it has printed them, also without their names.
+    The secrets in the program's ``environment``, which has its variables and command line, are hidden wherever it has
+    printed them, also without their names.
     """
     text = "\n".join(lines)
-    secrets = (variable.partition("=")[2] for variable in environment if redacted_argument(variable) != variable)
+    if (end := _END_OF_KEY.search(text)) and "-----BEGIN" not in text[: end.start()]:  # the lines start within a key
+        text = _BASE64_LINE.sub(HIDDEN, text[: end.start()]) + text[end.start() :]
+    secrets = {line.strip() for secret in secrets_in(environment) for line in secret.splitlines()}
     for secret in sorted(secrets, key=len, reverse=True):
-        if len(secret) >= _MIN_SECRET:
+        if len(secret) >= _MIN_SECRET and not secret.startswith("-----"):
             text = text.replace(secret, HIDDEN)
     return [_storable(line) for line in redacted_text(text).split("\n")] if lines else []
+
+
+def _secret_fields(kind: type[msgspec.Struct]) -> tuple[str, ...]:
+    return tuple(filter(is_secret_name, kind.__struct_fields__))
 
 
 def _is_plain(text: str) -> bool:

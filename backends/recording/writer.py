@@ -44,6 +44,9 @@ _LAST_TIME = "SELECT last FROM spans ORDER BY first DESC LIMIT 1"
 _EXTEND_SPAN = "UPDATE spans SET last = ? WHERE first = (SELECT max(first) FROM spans)"
 _MISSING = object()
 
+#: Fewest seconds between two stored samples of a node's metrics.
+_METRICS_INTERVAL = 25.0
+
 
 class RecordingWriter:
     """The only writer of a file. It redacts all that it is given, and buffers it until ``flush`` or ``close``.
@@ -58,12 +61,10 @@ class RecordingWriter:
         name: str,
         limits: RecordingLimits = RecordingLimits(),  # noqa: B008
         *,
-        metrics_interval: float = 25.0,
         report: Callable[[str], None] = lambda _: None,
     ) -> None:
         """Takes the lock. ``report`` receives a message whenever a file is set aside."""
         self.path, self._name, self._limits, self._report = path, name, limits, report
-        self._metrics_interval = metrics_interval
         self._share = limits.size // 16
         """Most bytes that are added between two key frames."""
         self._redacted = Redactor()
@@ -237,7 +238,7 @@ class RecordingWriter:
             load, last = loads.get(node_id), self._loads.get(node_id)
             if load is None:
                 del self._loads[node_id]
-            elif last and load.problem == last.problem and abs(load.at - last.at) < max(self._metrics_interval, 1e-3):
+            elif last and load.problem == last.problem and abs(load.at - last.at) < _METRICS_INTERVAL:
                 continue
             else:
                 self._loads[node_id] = load

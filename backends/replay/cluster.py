@@ -40,20 +40,17 @@ _log = logging.getLogger(__name__)
 _T = TypeVar("_T")
 #: Maximum number of graphs whose metrics are read together with the next moment.
 _MAX_GRAPHS = 100
-
-
-def _refuse(what: str) -> NoReturn:
-    raise NotRecorded(f"{what} not recorded.")
+_NO_RESPONSES = "The engine's responses were not recorded."
 
 
 class _NoLink(NodeLink):
     endpoint = "replay"
 
     async def open(self) -> None:
-        _refuse("The engine's responses were")
+        raise NotRecorded(_NO_RESPONSES)
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
-        _refuse("The engine's responses were")
+        raise NotRecorded(_NO_RESPONSES)
 
 
 class ReplayedEvents:
@@ -189,29 +186,29 @@ class ReplayCluster:
 
     @property
     def routes(self) -> NoReturn:
-        _refuse("The nodes' routes were")
+        raise NotRecorded("The nodes' routes were not recorded.")
 
     @property
     def inside(self) -> NoReturn:
-        _refuse("The nodes' network namespaces were")
+        raise NotRecorded("The nodes' network namespaces were not recorded.")
 
     def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         return ()
 
     async def inspect(self, key: Key) -> Json:
-        _refuse("The output of docker inspect was")
+        raise NotRecorded("The output of docker inspect was not recorded.")
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
-        _refuse("Logs were")
+        raise NotRecorded("Logs were not recorded.")
 
     def stats(self, key: Key) -> AbstractAsyncContextManager[AsyncIterator[Json]]:
-        _refuse("The output of docker stats was")
+        raise NotRecorded("The output of docker stats was not recorded.")
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         raise NotRecorded("Nothing can be run in a replay.")
 
     async def engine_at(self, node_id: str) -> Engine:
-        _refuse("The engine's responses were")
+        raise NotRecorded(_NO_RESPONSES)
 
     def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None: ...
 

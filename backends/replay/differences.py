@@ -103,7 +103,7 @@ def _differences(before: Snapshot, after: Snapshot, kind: Kind, unread: set[str]
         node = state.node_name(node_id) if node_id else ""
         if old is None or new is None:
             yield Difference(subject.key, subject.name, "added" if old is None else "removed", node)
-        elif fields := tuple(_changed_fields(*(_fields(redacted(side), networks) for side in (old, redacted(new))))):
+        elif fields := tuple(_changed_fields(*(_fields(redacted(side), networks) for side in (old, new)))):
             yield Difference(subject.key, subject.name, "changed", node, fields)
 
 
@@ -130,7 +130,7 @@ def _fields(value: Value, networks: Mapping[str, str], prefix: str = "") -> dict
             fields |= _fields(member, networks, f"{path}.")
         elif isinstance(member, dict) or path == "env":
             pairs = member.items() if isinstance(member, dict) else (entry.partition("=")[::2] for entry in member)
-            fields |= {f"{path} {key}": {text or '""'} for key, text in pairs}
+            fields |= {f"{path} {key}": {_scalar("", text) or '""'} for key, text in pairs}
         elif path in _ARGUMENTS and isinstance(member, tuple):
             fields[path] = {" ".join(member)}
         elif isinstance(member, tuple):

@@ -39,7 +39,7 @@ def _parse(text: str, now: float) -> float:
         return now
     if re.fullmatch(r"\d{9,}(\.\d+)?", text, re.ASCII):
         return float(text)
-    if (duration := _DURATION.fullmatch(lower)) and any(duration.groups()):
+    if (duration := _DURATION.fullmatch(lower)) and any(duration.groups()) and not text.isdigit():
         seconds = sum(float(count or 0) * unit for count, unit in zip(duration.groups(), _UNITS.values(), strict=True))
         return max(0.0, now - seconds)
     if clock := _CLOCK.fullmatch(lower):

@@ -77,7 +77,7 @@ def reasons_of(failures: Sequence[Failure]) -> str:
 
 def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
     """Counts only the failures in the period. Returns ``None`` if it has none."""
-    run = [failure for failure in loop if past.is_current(failure.at)]
+    run = [failure for failure in loop if past.is_in_period(failure.at)]
     if not run:
         return None
     first, last = run[0], run[-1]
@@ -127,7 +127,7 @@ def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incid
     for failure in failures:
         # A service that is gone without a trace of its name may have been one of dnet-tui's own.
         is_nameless = failure.subject.kind is Kind.SERVICE and failure.subject not in past.names
-        if past.is_current(failure.at) and not failure.is_clean_exit and (failure.oom or not is_nameless):
+        if past.is_in_period(failure.at) and not failure.is_clean_exit and (failure.oom or not is_nameless):
             groups[failure.subject, failure.name, _kind(failure)].append(failure)
     for (subject, name, kind), group in groups.items():
         pause = _TOGETHER if group[0].exited and subject.kind is not Kind.NODE else _LOOP_PAUSE

@@ -79,7 +79,7 @@ def _is_in_period(past: Past, incident: Incident) -> bool:
     if not 0 <= incident.start <= (incident.end or incident.start) <= _LATEST:
         return False
     if incident.kind is IncidentKind.NODE_DRAINED:
-        return past.is_current(incident.start)
+        return past.is_in_period(incident.start)
     return incident.start <= past.until and (incident.end is None or incident.end >= past.since)
 
 

@@ -144,11 +144,14 @@ def _log_problem(log: HostLog) -> tuple[str, str]:
     if log.origin == "denied":
         return "your user may not read it", _GROUPS
     if log.origin == "none":
-        return "it is neither in the journal nor in /var/log", ""
+        return "it is neither in the systemd journal nor in /var/log", ""
     if log.truncated:
         return "it has too many messages; only the newest were read", "Choose a shorter period."
     if log.start is None:
         return "its times are in an unknown format", ""
     if log.origin == "journal":
-        return "the journal has no earlier entries", "Storage=persistent in journald.conf keeps it across reboots."
+        return (
+            "the systemd journal has no earlier entries",
+            "Storage=persistent in journald.conf keeps it across reboots.",
+        )
     return "the log files have no earlier lines", ""

@@ -26,7 +26,8 @@ from backends.wire import rfc3339
 
 MARKER = "dnet-tui-logs 1"
 
-#: After 20 similar lines, keeps only the first and the last of about every ten minutes. Shortens long lines.
+#: After 20 similar lines, keeps only the first and the last of about every ten minutes. Shortens long lines
+#: between words and fields: a secret that is cut off from its name would not be redacted.
 _THIN = """
 function flush(k) { for (k in held) print "line", skipped[k], held[k]; split("", held); split("", skipped) }
 BEGIN { print "complete" }
@@ -35,7 +36,11 @@ BEGIN { print "complete" }
   if (period != current) { flush(); split("", started); current = period }
   key = match($0, wanted) ? substr($0, RSTART, RLENGTH) : "";
   if (match($0, /(service.id|container)"?[=:]"?[a-z0-9]+|,task=[^,]*/)) key = key substr($0, RSTART, RLENGTH);
-  if (length($0) > 700) $0 = substr($0, 1, 440) " ... " substr($0, length($0) - 250);
+  if (length($0) > 2000) {
+    rest = ($0 ~ /[Nn]o space left on device/ ? "no space left on device" : "");
+    if (match($0, /( module=|","level":).*/)) rest = rest substr($0, RSTART, 400);
+    $0 = substr($0, 1, 300); sub(/[^ ]*$/, ""); $0 = $0 " ... " rest
+  }
   if (++seen[key] <= 20 || !(key in started)) print "line", 1, $0; else { held[key] = $0; skipped[key]++ }
   started[key] = 1
 }

@@ -52,8 +52,8 @@ _ENGINE_MESSAGES = tuple(
         (Topic.TASK_ERROR, r"fatal task error$"),
         (Topic.CONTAINER_RESTARTED, r"restarting container$"),
         (Topic.HEARTBEAT_FAILED, r"heartbeat to manager .* failed$"),
-        (Topic.HEARTBEAT_EXPIRED, r"heartbeat expiration for (node|worker) (?P<subject>\w+)"),
-        (Topic.REGISTERED, r"worker (?P<subject>\w+) was successfully registered"),
+        (Topic.HEARTBEAT_EXPIRED, r"heartbeat expiration for (node|worker) (?P<about_node>\w+)"),
+        (Topic.REGISTERED, r"worker (?P<about_node>\w+) was successfully registered"),
         (Topic.ELECTED, _RAFT + r"(elected leader|changed leader from (?P<old>\w+) to) (?P<new>\w+)" + _TERM),
         (Topic.LEADER_LOST, _RAFT + r"lost leader (?P<old>\w+)" + _TERM),
     )

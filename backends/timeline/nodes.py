@@ -97,9 +97,9 @@ def _changes(past: Past) -> dict[str, list[_Change]]:
                 text = f"node {node.name}: {before} → {after}"
                 changes[node.id].append((at, after, Observation(at=at, source=RECORDING, node=node.name, text=text)))
     for line in past.logged[Topic.HEARTBEAT_EXPIRED]:
-        changes[line.fields["subject"]].append((line.at, "down", line.observation))
+        changes[line.fields["about_node"]].append((line.at, "down", line.observation))
     for line in past.logged[Topic.REGISTERED]:
-        changes[line.fields["subject"]].append((line.at, "registered", line.observation))
+        changes[line.fields["about_node"]].append((line.at, "registered", line.observation))
     return {node_id: sorted(of_node, key=lambda change: change[0]) for node_id, of_node in changes.items()}
 
 

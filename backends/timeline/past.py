@@ -49,13 +49,8 @@ class Logged(NamedTuple):
 
 
 def seconds_text(seconds: float) -> str:
-    return (
-        f"{round(seconds)} s"
-        if seconds < 119.5
-        else f"{int(seconds // 60)} min"
-        if seconds < 7200
-        else duration(seconds)
-    )
+    whole = round(seconds)
+    return f"{whole} s" if whole < 120 else f"{whole // 60} min" if whole < 7200 else duration(whole)
 
 
 def runs(items: Iterable[_T], at: Callable[[_T], float], pause: float) -> Iterator[list[_T]]:
@@ -166,8 +161,7 @@ class Past:
         starts = (max(start, recorded.versions_from) for start, end in recorded.spans if at <= end)
         return next((start for start in starts if start <= at), math.inf)
 
-    def is_current(self, at: float) -> bool:
-        """Returns whether a time is in the period."""
+    def is_in_period(self, at: float) -> bool:
         return self.since <= at <= self.until
 
     def event_observation(self, event: Event) -> Observation:
@@ -183,7 +177,7 @@ class Past:
 
     def task_observation(self, task: Task, text: str = "", at: float | None = None) -> Observation:
         """Describes a task's last state, or else what ``text`` says about it. The result is redacted already."""
-        text = text or f"{task.state}{f': {self._redacted(task.error)}' if task.error else ''}"
+        text = self._redacted(text or f"{task.state}{f': {task.error}' if task.error else ''}")
         return Observation(
             at=at or task.since or task.created or 0.0,
             source=TASK_HISTORY,
@@ -290,4 +284,4 @@ class Past:
                         lines.append((message.topic, Logged(at, node_id, message.fields, line.count, seen)))
         for topic, logged in sorted(lines, key=lambda pair: pair[1].at):
             self.logged[topic].append(logged)
-            self._logged_on[topic, logged.fields.get("subject", logged.node_id)].append(logged)
+            self._logged_on[topic, logged.fields.get("about_node", logged.node_id)].append(logged)

@@ -294,6 +294,15 @@ async def test_no_action_changes_runs_or_dials_anything(night: Night, monkeypatc
     assert not list(Path(folders.state()).glob("journal*"))
 
 
+def test_each_view_is_either_replayed_or_refused():
+    replayed = (
+        {spec.id for spec in LISTS}
+        | {"alarms", "contexts", "describe", "differences", "dock", "drivers", "endpoints", "gaps", "help"}
+        | {"incident", "info", "rollout", "routes", "terminal", "timeline", "top", "traffic", "why"}
+    )
+    assert set(VIEWS) - replayed == VIEWS_REFUSED.keys(), "list a new view here, or in VIEWS_REFUSED"
+
+
 def absurd(value: Any, text: str, integer: int, real: float, name: str = "") -> Any:
     """Replaces all numbers, and all texts but the IDs and states that tie objects together."""
 

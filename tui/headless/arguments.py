@@ -643,11 +643,11 @@ def _seconds(text: str, name: str) -> float:
 
 
 def since(text: str, now: float, option: str = "--since") -> float:
-    """Parses the value of an option that takes a time. Raises ``UsageError``."""
+    """Parses the value of an option that takes a time. A small number means seconds. Raises ``UsageError``."""
     from backends.state.time_input import parse_time
 
     try:
-        return parse_time(text, now)
+        return parse_time(f"{text}s" if re.fullmatch(r"\d{1,8}", text) else text, now)
     except ValueError as error:
         raise UsageError(f"{option} {error}") from None
 

@@ -52,7 +52,7 @@ class DemoRecording:
     @cached_property
     def _events(self) -> list[Event]:
         events = {
-            (event.time_nano, event.id): event
+            (event.time_nano, event.id, *event.attributes): event
             for host in self._world(self._started).hosts.values()
             for event in decode.events(b"\n".join(map(encode, host.bus.buffer)), host.node_id)
         }

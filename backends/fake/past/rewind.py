@@ -12,8 +12,8 @@ from backends.wire import rfc3339
 def rewind(world: World, at: float) -> None:
     """Undoes what happened after ``at``, and stops the clock there."""
     world.now = lambda: at
-    events = {event["timeNano"]: event for host in world.hosts.values() for event in host.bus.buffer}
-    for _, event in sorted(events.items(), reverse=True):
+    events = {id(event): event for host in world.hosts.values() for event in host.bus.buffer}  # managers share them
+    for event in sorted(events.values(), key=lambda event: -event["timeNano"]):
         if event["timeNano"] / 1e9 > at and event["scope"] == "swarm" and event["Action"] == "update":
             _undo(world, event)
     for table in (world.configs, world.secrets):

@@ -27,4 +27,6 @@ def test_the_recording_shows_the_reboot_and_its_end():
     assert down(REBOOT + 60) == set()
     assert down(REBOOT - 30) == {"worker-4", "mysql"}
     assert down(REBOOT - 120) == set()
+    images = {s.name: s.image for s in recording.state_at(FIXED_TIME - REBOOT).services.values()}
+    assert images["shop_api"].startswith("shop/api:2.8.0@")
     assert down(0) == {"worker-5", "observe_loki", "shop_worker"}

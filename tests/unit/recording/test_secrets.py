@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from backends.model import (
     Config,
     Container,
@@ -25,7 +27,7 @@ from backends.model import (
 )
 from backends.model.load import NodeLoad
 from backends.recording.export import export_period
-from backends.recording.redacting import Redactor
+from backends.recording.redacting import Redactor, redacted_lines
 from backends.recording.writer import RecordingWriter
 from backends.state.alarms import Alarm
 from backends.traffic.flow import Traffic
@@ -92,6 +94,28 @@ def test_a_new_field_is_redacted_by_default() -> None:
     class Later(Value, frozen=True):
         nested: tuple[dict[str, tuple[str, ...]], ...]
         by_name: dict[str, list[str]]
+        registry_password: str = PASSWORD
 
     later = Later(({"any": ("--token", PASSWORD)},), {"password": [PASSWORD]})
     assert PASSWORD not in repr(Redactor()(later))
+
+
+KEY_LINES = [f"MIIJQwIBADANBgkqhkiG9w0BAQEFAASCCS0wggkpAgEAAoICAQ{number:014}" for number in range(3)]
+
+
+@pytest.mark.parametrize(
+    "environment",
+    [
+        [f"DATABASE_URL=postgres://app:{PASSWORD}@db/shop"],
+        [f"JAVA_OPTS=-Xmx1g -Da.password=another-one -Db.password={PASSWORD} -Dc=d"],
+        ["A=b", "redis-server", "--requirepass", PASSWORD],
+        [f"TLS_KEY=first line\n{PASSWORD}\nlast line"],
+    ],
+)
+def test_a_secret_within_a_variable_or_command_is_hidden_in_the_log(environment) -> None:
+    assert redacted_lines([f"bad login {PASSWORD} on db"], environment) == ["bad login *** on db"]
+
+
+def test_a_private_key_is_hidden_if_the_log_starts_within_it() -> None:
+    lines = redacted_lines([*KEY_LINES, "-----END RSA PRIVATE KEY-----", "exiting"])
+    assert lines == ["***", "***", "***", "-----END RSA PRIVATE KEY-----", "exiting"]

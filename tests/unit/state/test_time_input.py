@@ -43,7 +43,7 @@ def test_a_time_is_local_and_means_its_most_recent_occurrence(now, text, expecte
 
 
 @pytest.mark.parametrize(
-    "text", ["", "ago", "25:00", "03:61", "soon 03:12", "2026-02-30 01:00", "9" * 30, "1h" * 5000, "nan"]
+    "text", ["", "ago", "2300", "25:00", "03:61", "soon 03:12", "2026-02-30 01:00", "9" * 30, "1h" * 5000, "nan"]
 )
 def test_an_invalid_time_is_refused_with_examples(now, text):
     with pytest.raises(ValueError, match="yesterday 03:12"):

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from backends.errors import BadResponse
+from backends.redaction import redacted_text
 from backends.timeline.host_logs import HostReport, log_command, parse_report
 from backends.timeline.log_messages import Topic, engine_message, kernel_message
 from backends.wire import rfc3339
@@ -121,6 +122,34 @@ def test_a_long_error_keeps_its_ids(tools: Path) -> None:
 
     assert message is not None
     assert (message.fields["service.id"], message.fields["task.id"]) == ("web", "t1")
+
+
+@pytest.mark.parametrize("padding", [205, 213, 225, 2250, 2330])
+def test_shortening_a_line_does_not_separate_a_secret_from_its_name(tools: Path, padding: int) -> None:
+    error = f"{'x' * padding} cifs://ops:hunter-two@nas password=hunter-two {'y' * (2400 - padding)}"
+    line = engine(NOW, f'msg="fatal task error" error="{error}" module=node service.id=web task.id=t1')
+
+    assert "hunt" not in redacted_text(read(tools, {"docker.log": [line]}).engine.lines[0].text)
+
+
+def test_each_topic_passes_the_filter_on_the_node(tools: Path) -> None:
+    messages = (
+        *("Starting up", "Processing signal 'terminated'", "fatal task error", "restarting container"),
+        *("heartbeat to manager {a b} failed", "heartbeat expiration for node n1", "no space left on device"),
+        *("worker n1 was successfully registered", "raft.node: 1f elected leader 2a at term 5"),
+        "raft.node: 1f lost leader 2a at term 5",
+    )
+    kernel = ("Linux version 6.1", "oom-kill:constraint=C,task_memcg=/,task=a,pid=1", "Killed process 1 (a)")
+    report = read(
+        tools,
+        {
+            "docker.log": [engine(NOW, f'msg="{message}"') for message in messages],
+            "kern.log": [syslog(NOW, "kernel", message) for message in kernel],
+        },
+    )
+
+    topics = {engine_message(line.text).topic for line in report.engine.lines}
+    assert topics | {kernel_message(line.text).topic for line in report.kernel.lines} == set(Topic)
 
 
 def test_the_engines_json_format_is_read(tools: Path) -> None:

@@ -79,20 +79,20 @@ async def _report_links(cluster: Cluster, started: asyncio.Event) -> None:
         elif started.is_set():
             if is_lost:
                 is_lost = False
-                _say("the engine responds")
+                _say("reconnected to the engine")
             skipped = skipped_nodes(snapshot, _EVERYWHERE, ssh=cluster.nodes is not None)
             if new := [node for node in skipped if node.node_id not in missing]:
                 missing |= {node.node_id: node.node for node in new}
                 with contextlib.suppress(OSError):
                     plain.print_skipped(new, False, cluster)
                 if any(node.node_id for node in new):
-                    _say("of an unreachable node, the tasks are recorded, but no containers, events or metrics")
+                    _say("tasks on unreachable nodes are recorded, but their containers, events and metrics are not")
             for node_id in missing.keys() - {node.node_id for node in skipped}:
                 node_link = snapshot.links.get(node_id)
                 if node_link is None:
                     del missing[node_id]
                 elif node_link.state is LinkState.LIVE:
-                    _say(f"{missing.pop(node_id)} responds, and is recorded")
+                    _say(f"connected to {missing.pop(node_id)}")
         await asyncio.sleep(_CHECK_INTERVAL)
 
 

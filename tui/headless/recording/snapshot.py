@@ -52,7 +52,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if until < now:
         raise RecordingError("Nothing was recorded in that period.", hint="Omit --until to write the present state.")
     skipped, events = await _write_present(connection, args, target, since)
-    plain.print_message("nothing was recorded in that period; `dnet-tui record` records from now on")
+    plain.print_message("nothing was recorded in that period; run `dnet-tui record` to start recording")
     _report(target, f"only the present state, and {plural(events, 'recent event')} that the engines still had")
     plain.print_skipped(skipped, False, connection.cluster)
     return 3 if skipped else 0

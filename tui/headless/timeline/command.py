@@ -13,8 +13,7 @@ from backends import folders
 from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from backends.recording.api import RecordedHistory
-from backends.recording.location import recording_path
-from backends.recording.reader import open_recording
+from backends.recording.reader import open_recording_of
 from backends.timeline.incident import Timeline
 from backends.timeline.reading import read_timeline
 from tui.headless import arguments, plain
@@ -78,8 +77,7 @@ def _open_recording(connection: ConnectedCluster) -> RecordedHistory | None:
         link = connection.cluster.engine.link
         return link.open_recording() if isinstance(link, DemoTransport) else None
     try:
-        path = recording_path(Path(folders.state()), connection.cluster.snapshot)
-        return open_recording(path) if path.exists() else None
+        return open_recording_of(Path(folders.state()), connection.cluster.snapshot)
     except BackendError as error:
         plain.print_message(f"the recording is not used: {error} {error.hint}".strip())
         return None
