@@ -48,10 +48,14 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
                 result += run
                 continue
             title = f"{plural(len(lanes), 'service')} of stack {stack} were deployed"
-            effects = _shortened([": ".join((incident.title, *incident.effects)) for incident in run])
+            effects = _shortened([*map(_one_line, run)])
             evidence = tuple(seen for incident in run for seen in incident.evidence)
             result.append(replace(run[0], end=_end(run), title=title, effects=effects, lanes=lanes, evidence=evidence))
     return result
+
+
+def _one_line(update: Incident) -> str:
+    return f"{update.title}: {', '.join(update.effects)}" if update.effects else update.title
 
 
 def _end(incidents: Sequence[Incident]) -> float | None:
@@ -83,7 +87,7 @@ def _revision_incident(past: Past, revision: StackRevision, created: float, upda
         start=min([created, *(update.start for update in updates)]),
         end=created,
         title=f"stack {revision.stack} {verb}{by} (revision {revision.number}{failed})",
-        effects=_shortened(changes or [": ".join((update.title, *update.effects)) for update in updates]),
+        effects=_shortened(changes or [*map(_one_line, updates)]),
         lanes=tuple(each.key for each in services if revision.changes is None or each.name in revision.changes),
         evidence=(*evidence, *(seen for update in updates for seen in update.evidence)),
     )

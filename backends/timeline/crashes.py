@@ -1,13 +1,13 @@
-"""Folds failures into crash loops, OOM kills, failed health checks, full disks and single failures."""
+"""Folds failures into crash loops, OOM kills, failed health checks, full disks, single failures and stuck tasks."""
 
 from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 
-from backends.model import Key, Kind
-from backends.state.wording import listing, plural, times
+from backends.model import Key, Kind, Task
+from backends.state.wording import listing, plural, size, times
 from backends.timeline.failures import Failure
 from backends.timeline.gaps import counted_from
 from backends.timeline.incident import Incident, IncidentKind, Observation
@@ -92,6 +92,8 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
     is_failing_now = past.now - last.at < pause and _still_fails(past, last)
     is_ongoing = last is not loop[-1] or bool(last.restarts) or is_failing_now
     exits = "exited" if all(failure.is_clean_exit for failure in run) else "failed"
+    was_rejected = all(failure.task is not None and failure.task.state == "rejected" for failure in run)
+    state = "failing to start" if was_rejected else "in a crash loop"
     restarts = (f"the engine has restarted it {times(last.restarts)}",) if last.restarts > count else ()
     return Incident(
         id=f"crash-loop/{first.subject.id}/{'ongoing' if is_ongoing else int(last.at)}",
@@ -100,9 +102,12 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
         start=first.at,
         end=None if is_ongoing else last.at,
         started_earlier=is_cut or first is not loop[0] or bool(restarts),
-        title=f"{first.name} {'is' if is_ongoing else 'was'} in a crash loop",
+        title=f"{first.name} {'is' if is_ongoing else 'was'} {state}",
         cause=reasons_of(run),
-        effects=(f"{exits} {'at least ' * is_cut}{times(count)}", *restarts),
+        effects=(
+            f"{exits} {'at least ' * is_cut}{times(count)}{' in this period' * (first is not loop[0])}",
+            *restarts,
+        ),
         count=count,
         lanes=_lanes(run),
         evidence=evidence_of(run),
@@ -149,6 +154,9 @@ def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incid
                 started_earlier=is_probed_only,
                 title=f"{title}{f' {times(count)}' if count > 1 else ''}{f' on {nodes}' if nodes else ''}",
                 cause=cause,
+                effects=(f"its memory limit is {size(first.memory_limit)}",)
+                if first.memory_limit and not cause
+                else (),
                 count=count,
                 lanes=_lanes(run),
                 evidence=evidence_of(run),
@@ -169,6 +177,27 @@ def _describe(kind: IncidentKind, name: str, run: Sequence[Failure]) -> tuple[st
         return f"{name} failed its health check", next(filter(None, (each.health_output for each in run[::-1])), "")
     was_rejected = all(failure.task is not None and failure.task.state == "rejected" for failure in run)
     return f"{name} {'was rejected' if was_rejected else 'failed'}", reasons_of(run)
+
+
+def pending_incidents(past: Past, explained: Container[str]) -> Iterator[Incident]:
+    """Yields the services with tasks that still wait for a node, except the tasks with the ``explained`` IDs."""
+    waiting: dict[str, list[Task]] = defaultdict(list)
+    for task in past.tasks.values():
+        is_stuck = task.state == "pending" and task.desired_state == "running" and task.error
+        if is_stuck and task.id not in explained and (task.created or past.now) < past.now - _TOGETHER:
+            waiting[task.service_id].append(task)
+    for service_id, tasks in waiting.items():
+        yield Incident(
+            id=f"pending/{service_id}",
+            kind=IncidentKind.TASK_PENDING,
+            severity="warn",
+            start=min(task.created or past.now for task in tasks),
+            title=f"{past.service_name(service_id)} has {plural(len(tasks), 'pending task')}",
+            cause=tasks[-1].error,
+            count=len(tasks),
+            lanes=(Key(Kind.SERVICE, service_id),),
+            evidence=tuple(map(past.task_observation, tasks)),
+        )
 
 
 def disk_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[tuple[Incident, list[Failure]]]:

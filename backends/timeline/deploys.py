@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from backends.model import Key, Kind, Service
 from backends.state.severity import Severity
-from backends.state.wording import image_change, listing
+from backends.state.wording import image_change
 from backends.timeline.crashes import evidence_of, reasons_of
 from backends.timeline.failures import Failure
 from backends.timeline.incident import Incident, IncidentKind, Observation
@@ -26,6 +26,7 @@ _COPY = re.compile(r".+-copy-[0-9a-f]{6}")
 _SAME_STEP = 0.5
 #: Seconds around a leader's start in which it may rewrite services without changing them.
 _TAKEOVER = 30.0
+_MAX_CHANGES = 4
 _ENDS = ("completed", "paused", "rollback_completed", "rollback_paused")
 #: The fields that the recording can compare, with their labels.
 _RECORDED_FIELDS = {
@@ -260,9 +261,9 @@ def claim_failed_updates(updates: Iterable[PastUpdate], failures: Iterable[Failu
     return others
 
 
-def changes_text(changes: Iterable[str]) -> tuple[str, ...]:
-    texts = list(changes)
-    return (listing(texts),) if texts else ()
+def changes_text(changes: Sequence[str]) -> tuple[str, ...]:
+    rest = len(changes) - _MAX_CHANGES
+    return (*changes[:_MAX_CHANGES], f"{rest} more changes") if rest > 1 else tuple(changes)
 
 
 def update_incident(past: Past, update: PastUpdate) -> Incident:

@@ -29,6 +29,8 @@ class _Uptime(NamedTuple):
     end: float
     is_start_exact: bool
     is_end_exact: bool
+    is_removed: bool
+    """True if it ended because its service was scaled down or removed."""
 
 
 def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[PastUpdate]) -> dict[str, list[Downtime]]:
@@ -82,7 +84,8 @@ def _running(past: Past, task: Task, gone_by: float) -> _Uptime | None:
         return None
     start = past.starts.get(task.id, task.created)
     end = past.ended(task) if task.is_over else math.inf
-    return _Uptime(start, min(end, gone_by), task.id in past.starts, end <= gone_by and end == task.since)
+    is_end_exact, is_removed = end <= gone_by and end == task.since, "remove" in (task.state, task.desired_state)
+    return _Uptime(start, min(end, gone_by), task.id in past.starts, is_end_exact, is_removed)
 
 
 def _between(runs: Sequence[_Uptime], should_run: bool) -> Iterator[Downtime]:
@@ -90,8 +93,8 @@ def _between(runs: Sequence[_Uptime], should_run: bool) -> Iterator[Downtime]:
         return
     last = runs[0]
     for run in runs[1:]:
-        if run.start > last.end:
+        if run.start > last.end and not last.is_removed:
             yield Downtime(last.end, run.start, last.is_end_exact and run.is_start_exact)
         last = run if run.end > last.end else last
-    if last.end < math.inf and should_run:
+    if last.end < math.inf and should_run and not last.is_removed:
         yield Downtime(last.end, math.inf, True)

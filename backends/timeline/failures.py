@@ -48,6 +48,8 @@ class Failure:
     """True for a task that ran to its end. It matters only if its node's engine has stopped it."""
     oom: bool = False
     oom_cause: str = ""
+    memory_limit: int = 0
+    """Of a container that was OOM-killed. Only the kernel's log tells whether it reached it."""
     unhealthy: bool = False
     health_output: str = ""
     count: int = 1
@@ -236,6 +238,7 @@ class _FailureCollector:
             self._of_container[container.id].append(failure)
         # The flag also stays set after a child process was killed, long before the container exited for another reason.
         failure.oom |= is_oom and code == 137
+        failure.memory_limit = detail.memory if failure.oom else 0
         text = f"{container.name} {detail.state}: exit code {code}{', OOMKilled' * detail.oom_killed}"
         text += f", memory limit {size(detail.memory)}" if detail.oom_killed and detail.memory else ""
         if detail.state == "restarting":

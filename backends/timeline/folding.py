@@ -13,7 +13,7 @@ from backends.model import Key, Kind
 from backends.redaction import redacted_text
 from backends.state.wording import plural
 from backends.timeline.changes import fold_stacks, with_journal
-from backends.timeline.crashes import disk_incidents, failure_incidents, loop_incident, split_loops
+from backends.timeline.crashes import disk_incidents, failure_incidents, loop_incident, pending_incidents, split_loops
 from backends.timeline.deploys import claim_failed_updates, find_updates, update_incident
 from backends.timeline.downtime import Downtime, find_downtimes
 from backends.timeline.failures import find_failures
@@ -57,6 +57,7 @@ def fold_timeline(sources: Sources) -> Timeline:
         *(incident for incident, _ in disks),
         *filter(None, (loop_incident(past, loop) for loop in loops)),
         *failure_incidents(past, others),
+        *pending_incidents(past, {past.successors[task.id].id for episode in episodes for task in episode.moved}),
     ]
     incidents = [incident for incident in with_journal(past, incidents) if _is_in_period(past, incident)]
     incidents.sort(key=lambda incident: (incident.start, incident.id))
@@ -78,7 +79,7 @@ def fold_timeline(sources: Sources) -> Timeline:
 def _is_in_period(past: Past, incident: Incident) -> bool:
     if not 0 <= incident.start <= (incident.end or incident.start) <= _LATEST:
         return False
-    if incident.kind is IncidentKind.NODE_DRAINED:
+    if incident.kind in (IncidentKind.NODE_DRAINED, IncidentKind.TASK_PENDING):
         return past.is_in_period(incident.start)
     return incident.start <= past.until and (incident.end is None or incident.end >= past.since)
 
@@ -166,6 +167,7 @@ def _with_concurrent(incidents: Sequence[Incident]) -> Iterator[Incident]:
         first = max(bisect_left(starts, incident.start - _SAME_TIME), index - _MAX_CONCURRENT)
         last = min(bisect_right(starts, incident.start + _SAME_TIME), index + _MAX_CONCURRENT + 1)
         near = [other for other in incidents[first:last] if other is not incident and not other.started_earlier]
+        near = [other for other in near if other.lanes[:1] != incident.lanes[:1] or not other.title.endswith("created")]
         near.sort(key=lambda other: abs(other.start - incident.start))
         yield replace(incident, concurrent=tuple(other.title for other in near[:_MAX_CONCURRENT]))
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from backends.model import Key, Kind
+from backends.model import EventSource, Key, Kind, LinkState
 from backends.timeline.host_logs import HostLog, HostReport
 from backends.timeline.incident import HistoryGap
 from backends.timeline.past import ENGINE_LOG, EVENTS, KERNEL_LOG, RECORDING, TASK_HISTORY, TOLERANCE, Past
@@ -53,7 +53,7 @@ def find_gaps(past: Past) -> Iterator[HistoryGap]:
     """Yields the gaps within the period. What the recording covers is no gap."""
     sources = past.sources
     loaded_from = {EVENTS: sources.recorded.events_from, TASK_HISTORY: sources.recorded.versions_from}
-    recorded_nodes = {past.snapshot.node_id, *(event.node_id for event in sources.recorded.events)}
+    recorded_nodes = _recorded_nodes(past)
     for gap in _all_gaps(past):
         is_node = gap.lane is not None and gap.lane.kind is Kind.NODE
         start, end = max(gap.start, past.since, _created(past, gap.lane)), min(gap.end, past.until)
@@ -64,6 +64,12 @@ def find_gaps(past: Past) -> Iterator[HistoryGap]:
             is_filled = is_recorded and (has_events or gap.source in (TASK_HISTORY, RECORDING))
             if part_end - part_start >= 1 and not is_filled:
                 yield replace(gap, start=part_start, end=part_end, total=gap.total and not is_recorded)
+
+
+def _recorded_nodes(past: Past) -> set[str]:
+    """Returns the nodes whose own events are in the recording. Those of their tasks come from the manager."""
+    events = (event for event in past.sources.recorded.events if event.source is EventSource.ENGINE)
+    return {past.snapshot.node_id, *(event.node_id for event in events)}
 
 
 def _created(past: Past, lane: Key | None) -> float:
@@ -100,6 +106,10 @@ def _all_gaps(past: Past) -> Iterator[HistoryGap]:
     if not sources.live:
         yield whole
         yield replace(whole, source="logs", reason="a recording has no engine or kernel logs", total=False)
+        live = {node_id for node_id, link in past.snapshot.links.items() if link.state is LinkState.LIVE}
+        for node_id in sorted(past.snapshot.nodes.keys() - live - _recorded_nodes(past)):
+            reason = "the recorder did not reach it, and has only its tasks"
+            yield replace(whole, lane=Key(Kind.NODE, node_id), source="engine", reason=reason, total=False)
         return
     managers = [id for id in past.read if id in past.nodes and past.nodes[id].role == "manager"]
     swarm_start, reason = min((events_start(past, id) for id in managers), default=(math.inf, ""))

@@ -24,6 +24,7 @@ class IncidentKind(StrEnum):
     UNHEALTHY = "unhealthy"
     CRASH_LOOP = "crash-loop"
     TASK_FAILED = "task-failed"
+    TASK_PENDING = "task-pending"
     CONTAINER_FAILED = "container-failed"
     DEPLOY = "deploy"
     ROLLBACK = "rollback"

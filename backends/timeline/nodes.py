@@ -25,6 +25,8 @@ _BOOT = 300.0
 _SAME_BOOT, _SAME_START = 60.0, 120.0
 #: The exit code that a starting engine gives to the containers that it finds dead.
 _FOUND_DEAD = 255
+#: Seconds by which SwarmKit varies the heartbeat period.
+_HEARTBEAT_JITTER = 0.5
 _ABSENCES = (IncidentKind.NODE_LOST, IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED)
 
 
@@ -73,6 +75,8 @@ def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list
     excused = [*leaderless, *((each.start, each.end or each.start) for each in absent)]
     for node_id, of_node in by_node.items():
         _add_heartbeats(past, node_id, of_node, excused)
+        for episode in of_node:
+            _add_detection_delay(past, episode)
     return [episode for of_node in by_node.values() for episode in of_node]
 
 
@@ -392,6 +396,19 @@ def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: 
         episode.evidence += [line.observation for line in run]
 
 
+def _add_detection_delay(past: Past, episode: Episode) -> None:
+    """Swarm marks a node as down three heartbeat periods after its last heartbeat, so it has missed at least two."""
+    if episode.down is None or episode.started_earlier:
+        return
+    period = past.snapshot.swarm.heartbeat if past.snapshot.swarm is not None else 5.0
+    (noticed, end), delay = episode.down, max(0.0, 2 * (period - _HEARTBEAT_JITTER))
+    episode.down = noticed - delay, end
+    if noticed - delay < episode.start:
+        episode.start = noticed - delay
+        text = f"Swarm marks a node as down {delay:g} to {3 * (period + _HEARTBEAT_JITTER):g} s after it fails"
+        episode.evidence.append(Observation(at=episode.start, source="timeline", text=text))
+
+
 def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> list[Failure]:
     """Gives each outage the containers that ended with it. Returns the other failures."""
     outages: dict[str, list[Episode]] = defaultdict(list)
@@ -410,7 +427,8 @@ def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> 
 
 def _ended_with(outage: Episode, failure: Failure) -> bool:
     task = failure.task
-    if failure.oom or failure.unhealthy or not outage.includes(failure.at, after=_RETURN):
+    reported = task.since if task is not None and task.since and _was_found_dead(task) else failure.at
+    if failure.oom or failure.unhealthy or not any(outage.includes(at, after=_RETURN) for at in (failure.at, reported)):
         return False
     if task is None:
         is_stopped = failure.exit_code in (137, 143) and outage.includes(failure.at)

@@ -49,7 +49,7 @@ class Logged(NamedTuple):
 
 
 def seconds_text(seconds: float) -> str:
-    whole = round(seconds)
+    whole = int(seconds + 0.001)
     return f"{whole} s" if whole < 120 else f"{whole // 60} min" if whole < 7200 else duration(whole)
 
 
@@ -104,8 +104,9 @@ class Past:
         """When tasks started to run, as far as that is known."""
         latest = (*sources.recorded.tasks, *sources.tasks)
         self.tasks = {task.id: self._corrected(task) for task in latest if task.service_id not in self.own}
-        for task in (*sources.recorded.running, *sources.tasks):
-            if task.state == "running" and task.since is not None:
+        # The request to stop a task renews the time in its status, so the earliest report counts.
+        for task in reversed((*sources.recorded.running, *sources.tasks)):
+            if task.state == task.desired_state == "running" and task.since is not None:
                 self.starts[task.id] = self.local_time(task.since, task.node_id)
         self.slots = slots_of(self.tasks.values())
         self.pruned = self._pruned_until()

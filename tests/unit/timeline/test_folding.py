@@ -118,10 +118,11 @@ def test_a_reboot_is_one_incident_with_its_effects_whatever_the_nodes_clock(ahea
 
     timeline = fold(*tasks, manager=node(down, ready), worker=worker, ahead=ahead)
 
+    # The node had missed two heartbeats when Swarm marked it as down.
     assert summaries(timeline) == [
-        (2000, "worker rebooted; it was down for at least 60 s; 1 task moved; db was down for at least 48 s")
+        (1991, "worker rebooted; it was down for at least 69 s; 1 task moved; db was down for at least 57 s")
     ]
-    assert [lane.outages for lane in timeline.lanes] == [(), ((2000, 2060),), ((2000, 2048),)]
+    assert [lane.outages for lane in timeline.lanes] == [(), ((1991, 2060),), ((1991, 2048),)]
     assert 2030 in [seen.at for seen in timeline.incidents[0].evidence]
 
 
@@ -386,3 +387,30 @@ def test_secrets_in_errors_are_redacted_and_evidence_is_limited() -> None:
 
     assert "hunter2" not in repr(loop)
     assert (loop.count, len(loop.evidence)) == (500, 41)
+
+
+def test_the_request_to_stop_a_task_does_not_move_its_start() -> None:
+    # GIVEN a replica that was replaced at once, and whose successor was stopped an hour later
+    first, second = failed("t1", 1, 2000, 1), task("t2", 2000, "running", 2002)
+    stopping = replace(second, desired_state="shutdown", since=5600)
+    tasks = first, task("t2", 2000, "shutdown", 5601), task("t3", 5600, "running", 5601)
+
+    for running in ([second, stopping], [stopping]):
+        timeline = fold(*tasks, recorded=Recorded(spans=[(1000, NOW)], tasks=tasks, running=running))
+        assert all(end - start <= 2 for lane in timeline.lanes for start, end in lane.outages)
+
+
+def test_a_service_that_was_scaled_to_zero_was_not_down() -> None:
+    removed, later = task("t1", 1, "remove", 2000), task("t2", 5000, "running", 5001)
+
+    timeline = fold(later, recorded=Recorded(spans=[(1000, NOW)], tasks=[removed, later]))
+
+    assert [lane.name for lane in timeline.lanes if lane.outages] == []
+
+
+def test_a_task_that_finds_no_node_is_an_incident_after_a_minute() -> None:
+    def pending(created: float) -> Task:
+        return replace(task("t", created, "pending", created, error="no suitable node"), desired_state="running")
+
+    assert summaries(fold(pending(2000))) == [(2000, "db has 1 pending task: no suitable node")]
+    assert summaries(fold(pending(NOW - 10))) == []
