@@ -159,7 +159,7 @@ class Database:
             if code == "SQLITE_NOTADB":
                 raise _not_a_recording(self.path) from error
             if not isinstance(error, sqlite3.Error | MemoryError) or code.startswith(_DAMAGE):
-                hint = "If it is a copy, copy it again; `dnet-tui snapshot` writes a file that is safe to copy."
+                hint = "Restart its recorder, or copy it again: `dnet-tui snapshot` writes a file that is safe to copy."
                 raise DamagedRecording(f"{self.path} is damaged: {reason}.", hint=hint) from error
             if code == "SQLITE_INTERRUPT":
                 raise self._too_slow() from error

@@ -46,6 +46,8 @@ _MISSING = object()
 
 #: Fewest seconds between two stored samples of a node's metrics.
 _METRICS_INTERVAL = 25.0
+#: Milliseconds between checks that the file can still be read.
+_CHECK_AFTER = 60_000
 
 
 class RecordingWriter:
@@ -70,7 +72,7 @@ class RecordingWriter:
         self._redacted = Redactor()
         self._lock: int | None = lock_recording(path)
         self._database: Database | None = None
-        self._inode = self._time = self._clock = self._merged_at = 0
+        self._inode = self._time = self._clock = self._merged_at = self._checked_at = 0
         self._key_frame = self._unmerged_size = self._changes_size = self._key_frame_size = self._growth = 0
         self._pending: defaultdict[str, Chunk] = defaultdict(Chunk)
         self._recorded_events: set[int] = set()
@@ -266,7 +268,7 @@ class RecordingWriter:
         if self._in_span:
             self._add(values.TASK_TRAFFIC if by_task else values.TRAFFIC, b"", self._encoded(traffic))
 
-    def write_last_lines(self, task_id: str, lines: Sequence[str], environment: Iterable[str] = ()) -> None:
+    def write_last_lines(self, task_id: str, lines: Sequence[str], environment: Sequence[str] = ()) -> None:
         """Records the end of a failed task's log. The secrets in its ``environment`` are hidden in it."""
         value = encode(redacted_lines(lines, environment))
         if self._in_span and len(value) <= MAX_VALUE:
@@ -282,6 +284,8 @@ class RecordingWriter:
         with self._recovering():
             self._flush()
             if self._database is not None and self._in_span:
+                if self._time - self._checked_at > _CHECK_AFTER:
+                    self._check()
                 if self._unmerged_size > _MERGE_SIZE or self._time - self._merged_at > _MERGE_AFTER:
                     compaction.merge_fresh(self._database)
                     self._merged_at, self._unmerged_size = self._time, 0
@@ -300,6 +304,12 @@ class RecordingWriter:
                 self._growth += self._database.insert(stream, level, chunk)
             self._database.query(_EXTEND_SPAN, self._time)
         self._pending.clear()
+
+    def _check(self) -> None:
+        """Reads the file as a reader would. This connection's cached pages would hide damage."""
+        self._checked_at = self._time
+        with contextlib.closing(Database.for_reading(self.path)) as reader, reader.transaction():
+            reader.times(_LAST_TIME)
 
     def _tidy(self, database: Database) -> None:
         compaction.delete_oldest(database, self._time - int(self._limits.seconds * 1000), self._target_size)

@@ -16,6 +16,7 @@ _DURATION = re.compile(
 )
 _WEEKDAYS = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 _CLOCK = re.compile(r"(?:([a-z]+|\d{4}-\d\d-\d\d) )?(\d\d?):(\d\d)(?::(\d\d))?", re.ASCII)
+_TWELVE_HOURS = re.compile(r"\b(1[0-2]|0?[1-9])((?::\d\d){0,2}) ?([ap])m$", re.ASCII)
 
 
 def parse_time(text: str, now: float) -> float:
@@ -34,7 +35,7 @@ def parse_time(text: str, now: float) -> float:
 
 
 def _parse(text: str, now: float) -> float:
-    lower = text.lower()
+    lower = _TWELVE_HOURS.sub(lambda at: f"{int(at[1]) % 12 + 12 * (at[3] == 'p')}{at[2] or ':00'}", text.lower())
     if lower == "now":
         return now
     if re.fullmatch(r"\d{9,}(\.\d+)?", text, re.ASCII):
@@ -46,7 +47,7 @@ def _parse(text: str, now: float) -> float:
         return _most_recent(clock[1] or "", time(int(clock[2]), int(clock[3]), int(clock[4] or 0)), now)
     if lower.isalpha():
         return _most_recent(lower, time(), now)
-    return datetime.fromisoformat(text).timestamp()
+    return datetime.fromisoformat(text.replace(" UTC", "Z")).timestamp()
 
 
 def _most_recent(day: str, clock: time, now: float) -> float:

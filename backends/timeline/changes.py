@@ -47,7 +47,8 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             if len(lanes) == 1:
                 result += run
                 continue
-            title = f"{plural(len(lanes), 'service')} of stack {stack} were deployed"
+            verb = "removed" if all(incident.title.endswith(" was removed") for incident in run) else "deployed"
+            title = f"{plural(len(lanes), 'service')} of stack {stack} were {verb}"
             effects = _shortened([*map(_one_line, run)])
             evidence = tuple(seen for incident in run for seen in incident.evidence)
             result.append(replace(run[0], end=_end(run), title=title, effects=effects, lanes=lanes, evidence=evidence))

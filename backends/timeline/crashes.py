@@ -135,7 +135,8 @@ def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incid
         if past.is_in_period(failure.at) and not failure.is_clean_exit and (failure.oom or not is_nameless):
             groups[failure.subject, failure.name, _kind(failure)].append(failure)
     for (subject, name, kind), group in groups.items():
-        pause = _TOGETHER if group[0].exited and subject.kind is not Kind.NODE else _LOOP_PAUSE
+        has_ended = group[0].exited or kind is IncidentKind.TASK_FAILED
+        pause = _TOGETHER if has_ended and subject.kind is not Kind.NODE else _LOOP_PAUSE
         for run in runs(group, lambda failure: failure.at, pause):
             first, count = run[0], sum(failure.count for failure in run)
             nodes = listing(sorted({past.node_name(failure.node_id) for failure in run} - {""}))
@@ -145,8 +146,9 @@ def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incid
             )
             container = past.snapshot.containers.get(subject.id)
             is_ongoing = kind is IncidentKind.UNHEALTHY and container is not None and container.health == "unhealthy"
+            id = first.task.id if first.task and first.exited else f"{kind}/{name}/{int(first.at)}"
             yield Incident(
-                id=f"failure/{subject.id}/{first.task.id if first.task else f'{kind}/{name}/{int(first.at)}'}",
+                id=f"failure/{subject.id}/{id}",
                 kind=kind,
                 severity="err" if kind is IncidentKind.OOM_KILL else "warn",
                 start=first.at,

@@ -152,12 +152,21 @@ def _from_services(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
         past.swarm_time(node.updated) or 0.0 for node in past.snapshot.nodes.values() if node.state == "ready"
     ]
     takeovers += [min(node_updates)] if node_updates else []  # a new leader rewrites all nodes too
+    # The event of a real update names new replicas and images, even if nothing else.
+    bare = {
+        (event.id, round(event.at) + second)
+        for event in past.events["service"]
+        if event.action == "update" and not {"replicas.new", "image.new"} & event.attributes.keys()
+        for second in (-1, 0, 1)
+    } - {(id, round(step.at) + second) for id, step in _from_events(past) for second in (-1, 0, 1)}
     new_tasks = {(task.service_id, round(task.created or 0.0)) for task in past.tasks.values()}
     for service in past.snapshot.services.values():
         yield from _status_steps(past, service, "service")
         changes = past.sources.spec_changes.get(service.id)
         at = past.swarm_time(service.update.started if service.update else service.updated)
         if not changes or at is None:
+            continue
+        if service.update is None and (service.id, round(at)) in bare and _labels(changes) & {"replicas", "image"}:
             continue
         has_new_task = any((service.id, round(at) + second) in new_tasks for second in (0, 1))
         if service.update or has_new_task or not any(abs(at - takeover) < _TAKEOVER for takeover in takeovers):
@@ -291,6 +300,8 @@ def update_incident(past: Past, update: PastUpdate) -> Incident:
         severity="err" if update.failures else severity,
         start=update.start,
         end=None if is_ongoing else update.end,
+        # A new leader may have rewritten the service since.
+        started_earlier=update.state == "changed" and all(seen.source == "service" for seen in update.evidence),
         title=title,
         cause=f"{failed} failed{f' ({reasons})' if reasons else ''}" if update.failures else "",
         effects=changes_text(changes),

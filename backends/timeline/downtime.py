@@ -8,10 +8,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from backends.model import Service, Task
+from backends.model.container import TASK_LABEL
 from backends.model.task import BEFORE_RUNNING
 from backends.timeline.deploys import PastUpdate
 from backends.timeline.nodes import Episode
-from backends.timeline.past import Past
+from backends.timeline.past import TOLERANCE, Past
+
+#: Seconds after its restart delay within which a task usually runs.
+_USUAL_START = 5.0
 
 
 class Downtime(NamedTuple):
@@ -46,7 +50,7 @@ def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[Pa
     for update in updates:
         if any(_is_scale_down(change) for change in update.changes):
             known_from[update.service_id] = max(known_from[update.service_id], update.start)
-    downtimes = {}
+    downtimes, starts = {}, _starts(past)
     for service_id, of_service in past.tasks_of.items():
         service = past.services.get(service_id)
         if (
@@ -55,7 +59,11 @@ def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[Pa
             or all(task.desired_state == "running" == task.state for task in of_service)
         ):
             continue
-        periods = sorted(filter(None, (_running(past, task, gone_by.get(task.id, math.inf)) for task in of_service)))
+        periods = sorted(
+            filter(
+                None, (_running(past, task, starts.get(task.id), gone_by.get(task.id, math.inf)) for task in of_service)
+            )
+        )
         downtimes[service_id] = [
             downtime
             for downtime in _between(periods, _should_run(past, service, of_service))
@@ -76,16 +84,47 @@ def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:
     return max(tasks, key=lambda task: task.created or 0.0).state not in ("complete", "shutdown")
 
 
-def _running(past: Past, task: Task, gone_by: float) -> _Uptime | None:
+def _starts(past: Past) -> dict[str, float]:
+    """Returns when tasks began to run, as far as that is known.
+
+    The time in a running task's status is renewed by a request to stop it, and by a new leader. It is the start only if
+    something confirms it.
+    """
+    signs: dict[str, list[float]] = defaultdict(list)
+    for event in past.events["container"]:
+        if event.action in ("start", "health_status: healthy"):
+            signs[event.attributes.get(TASK_LABEL, "")].append(event.at)
+    reports: dict[str, Task] = {}
+    for task in (*past.sources.recorded.running, *past.sources.tasks):
+        if task.state == task.desired_state == "running":
+            reports.setdefault(task.id, task)
+    starts = {}
+    for task in reports.values():
+        if task.since is None or task.created is None or (service := past.services.get(task.service_id)) is None:
+            continue
+        at, created = past.local_time(task.since, task.node_id), past.swarm_time(task.created) or 0.0
+        if task.id in signs:
+            is_confirmed = any(abs(at - sign) <= TOLERANCE for sign in signs[task.id][:2])
+        else:
+            is_confirmed = past.recorded_from(at) <= created or at - created <= service.restart.delay + _USUAL_START
+        if is_confirmed:
+            starts[task.id] = at
+    return {task_id: times[0] for task_id, times in signs.items()} | starts
+
+
+def _running(past: Past, task: Task, start: float | None, gone_by: float) -> _Uptime | None:
     """``gone_by`` is a time by which the task's node had failed. The node reports the task's end only later."""
-    if task.state in BEFORE_RUNNING or task.state == "rejected" or task.created is None:
+    if task.state in BEFORE_RUNNING or task.created is None:
         return None
     if task.is_over and (not task.container_id or task.error.startswith("starting container failed")):
         return None
-    start = past.starts.get(task.id, task.created)
+    is_start_exact = start is not None
+    if start is None:
+        container = past.snapshot.containers.get(task.container_id)
+        start = max(task.created, past.local_time((container and container.created) or 0.0, task.node_id))
     end = past.ended(task) if task.is_over else math.inf
     is_end_exact, is_removed = end <= gone_by and end == task.since, "remove" in (task.state, task.desired_state)
-    return _Uptime(start, min(end, gone_by), task.id in past.starts, is_end_exact, is_removed)
+    return _Uptime(start, min(end, gone_by), is_start_exact, is_end_exact, is_removed)
 
 
 def _between(runs: Sequence[_Uptime], should_run: bool) -> Iterator[Downtime]:

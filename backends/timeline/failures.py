@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from backends.model import Container, ContainerDetail, Event, Key, Kind, Task
 from backends.model.container import TASK_LABEL
+from backends.model.service import RestartPolicy
 from backends.redaction import redacted_text
 from backends.state.describe import exit_code
 from backends.state.wording import exit_text, size
@@ -19,6 +20,8 @@ from backends.timeline.past import RECORDING, TOLERANCE, Logged, Past
 _EXIT = re.compile(r"task: non-zero exit \((-?\d{1,10})\)")
 #: The error of a task that Swarm withdrew while it was starting.
 _CANCELLED = "context canceled"
+#: The error of a running task that Swarm took off its node.
+_EVICTED = "no longer meets constraints"
 _CONTAINER_ID = re.compile(r"[0-9a-f]{64}")
 #: The exit codes of a container that was stopped with SIGINT, SIGKILL or SIGTERM.
 _STOPPED = frozenset({130, 137, 143})
@@ -27,6 +30,7 @@ _RELOAD_SIGNALS = frozenset({"1", "10", "12"})
 #: Seconds between an OOM kill or a signal, and the exit that it explains.
 _OOM_DELAY, _STOP_DELAY = 10.0, 120.0
 #: A task that exits with 0 within this many seconds, only to be restarted, may be part of a crash loop.
+#: With more than the default restart delay, it is a periodic job.
 _SHORT_LIFE = 60.0
 
 
@@ -43,7 +47,7 @@ class Failure:
     exit_code: int | None = None
     error: str = ""
     exited: bool = True
-    """False if only a process in the container was killed, or it is still running but unhealthy."""
+    """False if only a process in the container was killed, if it is unhealthy but running, or if it was evicted."""
     is_expected: bool = False
     """True for a task that ran to its end. It matters only if its node's engine has stopped it."""
     oom: bool = False
@@ -126,7 +130,7 @@ class _FailureCollector:
             if (task.state in ("failed", "rejected") or has_exited) and _CANCELLED not in task.error:
                 failure = self._new_of_task(task, past.ended(task))
                 failure.is_expected = has_exited and not self._ended_early(task)
-                failure.exit_code = task.exit_code
+                failure.exit_code, failure.exited = task.exit_code, _EVICTED not in task.error
                 _set_error(failure, task.error)
                 failure.evidence.append(past.task_observation(task))
                 for text in past.sources.recorded.last_lines.get(task.id, ()):
@@ -139,7 +143,7 @@ class _FailureCollector:
 
     def _ended_early(self, task: Task) -> bool:
         policy, life = self._past.services[task.service_id].restart, self._past.ended(task) - (task.created or 0.0)
-        return policy.condition == "any" and policy.delay < _SHORT_LIFE and life < _SHORT_LIFE
+        return policy.condition == "any" and policy.delay <= RestartPolicy().delay and life < _SHORT_LIFE
 
     def add_task_errors(self) -> None:
         past = self._past

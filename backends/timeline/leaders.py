@@ -15,17 +15,23 @@ from backends.timeline.past import RECORDING, Logged, Past, runs, seconds_text
 _ELECTION = 25.0
 #: Seconds within which the sources report one election.
 _SAME_ELECTION = 5.0
+#: Seconds that a recorder on a manager that was cut off may take to see the new leader.
+_NOTICED = 120.0
 #: The time, the node IDs of the new and the previous leader as far as they are known, and the evidence.
 _Sign = tuple[float, str, str, Observation]
 
 
 def leader_incidents(past: Past) -> list[Incident]:
-    return [*_leader_changes(past), *_quorum_losses(past)]
+    return [*_leader_changes(past), *_quorum_losses(past), *_isolations(past)]
 
 
 def _managers(past: Past, at: float) -> list[str]:
-    managers = (node for node in past.nodes.values() if node.role == "manager")
-    return [node.id for node in managers if (past.swarm_time(node.created) or 0.0) <= at]
+    roles = {node.id: node.role for node in past.nodes.values() if (past.swarm_time(node.created) or 0.0) <= at}
+    roles |= {node.id: node.role for time, node in past.sources.recorded.nodes if time <= at}
+    for event in reversed(past.events["node"]):
+        if event.at > at and event.id in roles and (role := event.attributes.get("role.old")):
+            roles[event.id] = role
+    return [node_id for node_id, role in roles.items() if role == "manager"]
 
 
 def _is_only_manager(past: Past, at: float) -> bool:
@@ -66,14 +72,18 @@ def _leader_changes(past: Past) -> Iterator[Incident]:
     for (_, before), (at, after) in pairwise(leaders):
         if before.id != after.id:
             seen = Observation(at=at, source=RECORDING, node=after.name, text=f"{after.name} is the leader")
-            signs.append((at, after.id, before.id, seen))
-    leader = ""
+            earlier = (sign[0] for sign in signs if sign[1] in ("", after.id) and 0 <= at - sign[0] < _NOTICED)
+            signs.append((max(earlier, default=at), after.id, before.id, seen))
+    leader, last_change = "", ("", "")
     for run in runs(signs, lambda sign: sign[0], _SAME_ELECTION):
         at = run[0][0]
         new = next((sign[1] for sign in reversed(run) if sign[1]), "")
         old, leader = next((sign[2] for sign in run if sign[2]), leader), new
         if (new and new == old) or (not old and _is_only_manager(past, at)):
             continue
+        if new and (old, new) == last_change:  # a manager that was cut off has learnt of it
+            continue
+        last_change = old, new
         title = f"{past.node_name(new)} became the leader" if new else "the managers elected a leader"
         yield Incident(
             id=f"leader/{int(at)}",
@@ -92,6 +102,27 @@ def _next_election(past: Past, loss: Logged) -> Logged | None:
     term = int(loss.fields["term"])
     elections = past.logged[Topic.ELECTED]
     return next((line for line in elections if line.at >= loss.at or int(line.fields["term"]) > term), None)
+
+
+def _isolations(past: Past) -> Iterator[Incident]:
+    """Yields the periods in which one manager had no leader, although the others had."""
+    for loss in past.logged[Topic.LEADER_LOST]:
+        rejoin = next((line for line in past.logged_on(Topic.ELECTED, loss.node_id) if line.at >= loss.at), None)
+        election = _next_election(past, loss)
+        if rejoin is None or election is None or not election.at - loss.at <= _ELECTION < rejoin.at - loss.at:
+            continue
+        if not any(loss.at < line.at < rejoin.at for line in past.logged_on(Topic.ENGINE_STARTED, loss.node_id)):
+            yield Incident(
+                id=f"isolated/{loss.node_id}/{int(loss.at)}",
+                kind=IncidentKind.NODE_LOST,
+                severity="err",
+                start=loss.at,
+                end=rejoin.at,
+                title=f"{past.node_name(loss.node_id)} had no leader for {seconds_text(rejoin.at - loss.at)}",
+                cause="it did not reach the other managers",
+                lanes=(Key(Kind.NODE, loss.node_id),),
+                evidence=(loss.observation, election.observation, rejoin.observation),
+            )
 
 
 def _quorum_losses(past: Past) -> Iterator[Incident]:

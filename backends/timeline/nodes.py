@@ -349,6 +349,8 @@ def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
     """Merges a restart into the outage that it belongs to, or into the restart just before it."""
     end = restart.end or restart.start
     for episode in episodes:
+        if episode.kind is IncidentKind.TASKS_MOVED and restart.start < episode.start < end:
+            episode.kind, episode.down = IncidentKind.NODE_LOST, (episode.start, end)
         is_outage = episode.down is not None and (episode.includes(end, _NOTICE) or restart.includes(episode.start))
         is_repeated = episode.kind is restart.kind is IncidentKind.ENGINE_RESTARTED and episode.includes(
             restart.start, 0, _RETURN

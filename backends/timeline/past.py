@@ -96,18 +96,8 @@ class Past:
         """The IDs of dnet-tui's temporary services."""
         self.events = self._merged_events()
         """By type, oldest first."""
-        self.starts = {
-            task_id: event.at
-            for event in self.events["container"]
-            if event.action == "start" and (task_id := event.attributes.get("com.docker.swarm.task.id"))
-        }
-        """When tasks started to run, as far as that is known."""
         latest = (*sources.recorded.tasks, *sources.tasks)
         self.tasks = {task.id: self._corrected(task) for task in latest if task.service_id not in self.own}
-        # The request to stop a task renews the time in its status, so the earliest report counts.
-        for task in reversed((*sources.recorded.running, *sources.tasks)):
-            if task.state == task.desired_state == "running" and task.since is not None:
-                self.starts[task.id] = self.local_time(task.since, task.node_id)
         self.slots = slots_of(self.tasks.values())
         self.pruned = self._pruned_until()
         self.successors = {old.id: new for slot in self.slots.values() for old, new in pairwise(slot)}

@@ -87,6 +87,12 @@ def _replacements(tasks: Iterable[Task], since: float) -> list[tuple[Task, Task]
     return [(old, new) for _, _, old, new in sorted(ranked)[:_MAX_REPLACEMENTS]]
 
 
+def _only_placement(before: Spec, after: Spec) -> bool:
+    """Swarm keeps a task whose node meets the new placement, so such a difference may date from long before."""
+    old, new = (as_object(spec["TaskTemplate"]) for spec in (before, after))
+    return old != new and {**old, "Placement": None} == {**new, "Placement": None}
+
+
 async def read_task_changes(
     engine: Engine, snapshot: Snapshot, tasks: Sequence[Task], since: float
 ) -> dict[str, tuple[str, ...]]:
@@ -100,7 +106,8 @@ async def read_task_changes(
     def compare() -> dict[str, tuple[str, ...]]:
         specs = {id: {"TaskTemplate": as_object(task.get("Spec"))} for id, task in raw.items()}
         known = ((old, new) for old, new in pairs if old.id in specs and new.id in specs)
-        return {new.id: describe_changes(specs[old.id], specs[new.id], networks) for old, new in known}
+        changed = {new.id: (specs[old.id], specs[new.id]) for old, new in known}
+        return {id: describe_changes(*pair, networks) for id, pair in changed.items() if not _only_placement(*pair)}
 
     return await asyncio.to_thread(compare)
 

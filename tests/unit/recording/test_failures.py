@@ -103,6 +103,25 @@ def test_a_damaged_file_is_set_aside(tmp_path: Path, offset: int) -> None:
         assert recording.spans() == [(START + 10, START + 10)]
 
 
+def test_damage_is_noticed_while_recording(tmp_path: Path) -> None:
+    messages = list[str]()
+    with RecordingWriter(tmp_path / "file", "shop", report=messages.append) as writer:
+        writer.write(START, state())
+        writer.flush()
+        for name in ("file", "file-wal"):  # in another process, since closing the file would drop this one's locks
+            subprocess.run(
+                ["dd", "if=/dev/zero", f"of={tmp_path / name}", "bs=4k", "count=16", "conv=notrunc", "status=none"],
+                check=True,
+            )
+        with contextlib.suppress(RecordingError):
+            writer.write(START + 61, state())
+            writer.flush()
+        writer.write(START + 70, state())
+    assert "was renamed to file.damaged" in messages[0]
+    with reading(writer.path) as recording:
+        assert recording.spans() == [(START + 70, START + 70)]
+
+
 def test_a_newer_file_is_left_alone(tmp_path: Path) -> None:
     with RecordingWriter(tmp_path / "file", "shop") as writer:
         writer.write(START, state())

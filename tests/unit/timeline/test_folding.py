@@ -26,6 +26,7 @@ from backends.model import (
     Task,
     UpdateStatus,
 )
+from backends.model.service import RestartPolicy
 from backends.timeline.folding import fold_timeline
 from backends.timeline.host_logs import HostLine, HostLog, HostReport
 from backends.timeline.incident import Timeline
@@ -116,7 +117,9 @@ def test_a_reboot_is_one_incident_with_its_effects_whatever_the_nodes_clock(ahea
     worker = node(engine={2050 + ahead: 'msg="Starting up"'}, boot=2030 + ahead, engine_start=2051 + ahead)
     tasks = failed("a", 1, 2060 + ahead, 255), task("b", 2000, "running", 2048, node_id="m")
 
-    timeline = fold(*tasks, manager=node(down, ready), worker=worker, ahead=ahead)
+    start = event(2048, "container", "start", "b", com_docker_swarm_task_id="b")
+
+    timeline = fold(*tasks, manager=node(down, ready, start), worker=worker, ahead=ahead)
 
     # The node had missed two heartbeats when Swarm marked it as down.
     assert summaries(timeline) == [
@@ -414,3 +417,48 @@ def test_a_task_that_finds_no_node_is_an_incident_after_a_minute() -> None:
 
     assert summaries(fold(pending(2000))) == [(2000, "db has 1 pending task: no suitable node")]
     assert summaries(fold(pending(NOW - 10))) == []
+
+
+def test_a_new_leaders_time_on_a_running_task_is_not_its_start() -> None:
+    tasks = failed("t1", 1, 2000, 1), task("t2", 2000.1, "running", 5000)
+    start = event(2006, "container", "start", "t2", com_docker_swarm_task_id="t2")
+
+    assert summaries(fold(*tasks)) == [(2000, "db failed on worker: exit 1")]
+    assert summaries(fold(*tasks, worker=node(start))) == [(2000, "db failed on worker: exit 1; db was down for 6 s")]
+
+
+def test_an_evicted_task_had_been_running_and_is_no_crash() -> None:
+    error = "assigned node no longer meets constraints"
+    tasks = [failed(f"t{n}", 1990 + n, 1991 + n, 1) for n in range(2)]
+    tasks += task("ran", 1992, "rejected", 2500, error=error), task("new", 2500, "running", 2505)
+
+    assert summaries(fold(*tasks))[-1] == (2500, f"db was rejected on worker: {error}; db was down for 5 s")
+
+
+def test_a_periodic_job_is_no_crash_loop() -> None:
+    runs = [task(f"t{n}", 2000 + 10 * n, "complete", 2009 + 10 * n, exit_code=0) for n in range(4)]
+    periodic = replace(DB, restart=RestartPolicy(delay=8))
+
+    assert summaries(fold(*runs, services=(periodic,))) == []
+    assert [incident.kind for incident in fold(*runs).incidents] == ["crash-loop"]
+
+
+def test_a_bare_update_event_does_not_repeat_an_old_scaling() -> None:
+    sources = {"services": (replace(DB, updated=5000),), "spec_changes": {"db": ("replicas 4 → 1",)}}
+
+    assert summaries(fold(manager=node(event(5000, "service", "update", "db")), **sources)) == []
+    assert [incident.started_earlier for incident in fold(**sources).incidents] == [True]
+
+
+def test_a_leader_that_was_cut_off_is_one_change_and_one_outage() -> None:
+    nodes = MANAGER, replace(WORKER, role="manager"), replace(WORKER, id="x", role="manager")
+    cut_off = {
+        2000: 'msg="raft.node: a lost leader a at term 4"',
+        2041: 'msg="raft.node: a elected leader b at term 5"',
+    }
+    won = {2010: 'msg="raft.node: b lost leader a at term 4"', 2013: 'msg="raft.node: b elected leader b at term 5"'}
+
+    assert summaries(fold(nodes=nodes, manager=node(engine=cut_off), worker=node(engine=won))) == [
+        (2000, "manager had no leader for 41 s: it did not reach the other managers"),
+        (2013, "worker became the leader, after manager"),
+    ]
