@@ -115,13 +115,13 @@ class ReplayCluster:
     def clock(self) -> float:
         return self.moment.at
 
-    async def move(self, at: float, steps: Sequence[TimeStep] = ()) -> ReplayedMoment:
+    async def move(self, at: float, steps: Sequence[TimeStep] = (), *, settle: bool = False) -> ReplayedMoment:
         """Moves to ``at``, and from there by ``steps``. If that raises ``BackendError``, the cluster has not moved.
 
         Everything changes at once, so listeners are not notified: the caller redraws.
         """
         graphs = tuple(self._graphs)[:_MAX_GRAPHS]
-        self._show(await self._read(lambda recording: read_moment(recording, at, steps, graphs)))
+        self._show(await self._read(lambda recording: read_moment(recording, at, steps, graphs, settle=settle)))
         return self.moment
 
     def _show(self, moment: ReplayedMoment) -> None:

@@ -11,6 +11,7 @@ from msgspec import structs
 from backends.errors import BackendError
 from backends.model import EMPTY, Caches, Event, Link, LinkState, Snapshot
 from backends.replay.periods import Spans, nearest_recorded
+from backends.replay.settling import SettledTimes
 from backends.state.fold.draft import stacks_of
 
 if TYPE_CHECKING:
@@ -60,13 +61,24 @@ def recorded_spans(recording: RecordedHistory) -> Spans:
 
 
 def read_moment(
-    recording: RecordedHistory, at: float, steps: Sequence[TimeStep] = (), graphs: Iterable[str] = ()
+    recording: RecordedHistory,
+    at: float,
+    steps: Sequence[TimeStep] = (),
+    graphs: Iterable[str] = (),
+    *,
+    settle: bool = False,
 ) -> ReplayedMoment:
-    """Reads the recorded time nearest to ``at``, or the one that ``steps`` lead to from there. Blocks."""
+    """Reads the recorded time nearest to ``at``, or the one that ``steps`` lead to from there. Blocks.
+
+    With ``settle``, something occurred at ``at``, and the time that shows its result is read.
+    """
     spans = recorded_spans(recording)
     wanted, at = at, nearest_recorded(spans, at)
+    times = SettledTimes(recording, spans)
+    if settle and at == wanted:
+        wanted = at = times.showing(at)
     for step in steps:
-        target = recording.adjacent_event(at, step.events) if step.events else at + step.seconds
+        target = times.adjacent_event(at, step.events) if step.events else at + step.seconds
         wanted = at if target is None else target
         at = nearest_recorded(spans, wanted, 1 if wanted > at else -1)
     return ReplayedMoment(

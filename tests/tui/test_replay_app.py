@@ -38,6 +38,7 @@ from tui.app.app import Appearance, DnetApp
 from tui.app.replay import file_session
 from tui.bootstrap import Composition
 from tui.config import Settings
+from tui.details.errors import described_failure
 from tui.details.objects import all_of
 from tui.locations import Location
 from tui.options import StartError, UsageError, parse
@@ -232,6 +233,31 @@ async def test_views_show_what_was_recorded(night: Night) -> None:
         assert "shop_postgres" not in screen_text(s.app)
 
 
+async def test_logs_lead_to_the_last_lines_of_the_newest_failed_task(night: Night, tmp_path: Path) -> None:
+    worker = night.service("shop_worker")
+    failed = described_failure(worker, night.state)
+    running = msgspec.structs.replace(failed, state="running", error="")
+    waiting = msgspec.structs.replace(running, id="waiting", state="ready", container_id="")
+    with RecordingWriter(tmp_path / "f", "shop") as writer:
+        writer.write(NOW - 60, replace(night.state, tasks={failed.id: running}))
+        writer.write(NOW, replace(night.state, tasks={failed.id: failed, waiting.id: waiting}))
+        writer.write_last_lines(failed.id, ["cannot open database"])
+    async with run(file_app(tmp_path / "f"), (80, 24)) as s:
+        await s.go(Location("describe", (waiting.key,)))
+        await s.see("cannot open database")
+        for key in "lp":
+            await s.go(Location("services", cursor=worker))
+            await s.pilot.press(key)
+            await s.see("cannot open database")
+            assert s.app.workspace.location.scope[-1] == failed.key
+        # WHEN the replay goes back to before the failure THEN the lines are not there yet
+        await s.pilot.press("less_than_sign")
+        await s.at(NOW - 60)
+        assert "Last log lines" not in screen_text(s.app)
+        assert "None had been recorded" in await s.go(Location("alarms"))
+        assert "No connections were recorded" in await s.go(Location("traffic"))
+
+
 async def test_kinds_that_were_not_recorded_say_so(night: Night, tmp_path: Path) -> None:
     listed = dict.fromkeys((Kind.NODE, Kind.SERVICE, Kind.NETWORK), NOW)
     with RecordingWriter(tmp_path / "f", "shop") as writer:
@@ -262,7 +288,7 @@ async def test_no_action_changes_runs_or_dials_anything(night: Night, monkeypatc
             if refusal := replay_refusal(action):
                 # WHEN it is refused THEN it is not run, and the user is told why
                 app.main.toast.hide()
-                workspace.run_action_spec(replace(action, run=forbidden))
+                workspace.run_action_spec(replace(action, run=forbidden), replace(workspace.context(), targets=()))
                 assert refusal[1:] in app.main.toast.text, action.id
                 continue
             assert not action.changes

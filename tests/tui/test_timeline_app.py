@@ -80,10 +80,33 @@ async def test_it_fills_in_and_enter_leads_to_the_evidence_and_the_replay(histor
         assert history.reads == [(NOW - 12 * HOUR, True)]
 
 
+async def test_it_opens_on_recent_incidents_and_offers_no_replay_without_a_recording(history: ScriptedHistory) -> None:
+    failure = replace(REBOOT, start=NOW - 600, end=NOW - 590)
+    history.timeline = replace(NIGHT, incidents=(failure,), recorded=())
+    app = make_app(view="timeline")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "last 15 min"))
+        # WHEN the cursor was moved on the lanes THEN the list still zooms in on its incident
+        await pilot.press(*["right"] * 30)
+        assert "enter replay" not in screen_text(app)
+        await pilot.press("shift+tab", "z", "z")
+        await until(pilot, lambda: moment(failure.start, NOW) in screen_text(app).splitlines()[3])
+        await pilot.press("enter")
+        await until(pilot, shows(app, "Kernel panic"))
+        assert "enter replay" not in screen_text(app)
+
+        # WHEN the selected evidence is forgotten THEN the cursor moves to the next
+        history.timeline = replace(history.timeline, incidents=(replace(failure, evidence=failure.evidence[1:]),))
+        reader = app.workspace.timeline
+        reader.follow(app.workspace.page._on_reading, reader.since)
+        await until(pilot, shows(app, "1 observation"))
+        assert "no longer exists" not in screen_text(app)
+
+
 async def test_a_gap_says_why_on_its_lane_and_in_a_list(history: ScriptedHistory) -> None:
     app = make_app(view="timeline", look=Appearance(ascii=True))
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "Gaps in events and node logs"))
+        await until(pilot, shows(app, "Gaps: some incidents may be missing"))
         assert screen_text(app).isascii()
         await pilot.press("tab", "G", "up")
         await until(pilot, shows(app, "SSH has no key for worker-2."))

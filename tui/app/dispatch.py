@@ -38,7 +38,9 @@ def press(workspace: Workspace, key: str) -> None:
 
 def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext) -> None:
     """Runs an action, or tells the user why it is not available. Errors are shown, never raised."""
-    if workspace.refuses_in_replay(replay_refusal(action)):
+    if (
+        workspace.replay is not None and workspace.replay.shows_last_lines(action, context)
+    ) or workspace.refuses_in_replay(replay_refusal(action)):
         pass
     elif refusal := _refusal(workspace, action, context):
         (workspace.show_toast if action.changes else workspace.hint)(f"{action.title}: {refusal}")
@@ -191,7 +193,7 @@ def _replay_at(workspace: Workspace, *words: str) -> None:
     if not words:
         workspace.edit_command("at ")
     elif (at := workspace.resolve_time(" ".join(words))) is not None:
-        workspace.replay_at(at)
+        workspace.replay_at(at, settle=False)
     elif workspace.replay is not None:
         workspace.replay.leave()
     else:

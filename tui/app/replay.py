@@ -13,9 +13,13 @@ from backends.replay.cluster import ReplayCluster
 from backends.replay.moment import NotRecorded, ReplayedMoment, TimeStep, read_moment, recorded_spans
 from backends.replay.periods import around, resolve_time
 from backends.state.alarms import RULES, Alarms, Rule
+from tui.actions.inspection import previous_task
+from tui.actions.opening import scope_with
 from tui.actions.replay.refusals import VIEWS_REFUSED
+from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LISTS, PAGE_IDS
 from tui.app.alarms import AlarmWatcher
+from tui.details.errors import described_failure
 from tui.frame.session import Session
 from tui.locations import Location
 from tui.logs.last_lines import recorded_lines
@@ -71,12 +75,12 @@ def file_session(path: str, at: str, now: float) -> Session:
     )
 
 
-async def open_replay(live: Workspace, at: float, key: Key | None) -> None:
+async def open_replay(live: Workspace, at: float, key: Key | None, *, settle: bool) -> None:
     """Shows ``live``'s cluster at a recorded time, or says why that is not possible."""
     clusters, session = live.app.clusters, live.session
     try:
         await wait_until(live.cluster, lambda: _is_identified(live.cluster.snapshot), _CONNECT_TIMEOUT)
-        cluster = await asyncio.to_thread(_open_cluster, session, at)
+        cluster = await asyncio.to_thread(_open_cluster, session, at, settle, live.nav.location.view)
     except BackendError as error:
         live.show_toast(f"{error} {error.hint}".strip())
         return
@@ -99,7 +103,7 @@ def _is_identified(snapshot: Snapshot) -> bool:
     return snapshot.engine is not None or bool(snapshot.link.problem)
 
 
-def _open_cluster(session: Session, at: float) -> ReplayCluster:
+def _open_cluster(session: Session, at: float, settle: bool, view: str) -> ReplayCluster:
     if session.cluster.snapshot.engine is None:
         raise NotRecorded(
             "The engine has not responded, so its recording cannot be identified.",
@@ -107,12 +111,10 @@ def _open_cluster(session: Session, at: float) -> ReplayCluster:
         )
     recording = session.open_recording()
     if recording is None:
-        raise NotRecorded(
-            "This cluster has no recording to replay.",
-            hint="Start one with `dnet-tui record`. :timeline shows the past without one.",
-        )
+        other = "" if view in _TIMELINE else " :timeline shows the past without one."
+        raise NotRecorded("This cluster has no recording to replay.", hint=f"Start one with `dnet-tui record`.{other}")
     try:
-        return ReplayCluster(recording, read_moment(recording, at))
+        return ReplayCluster(recording, read_moment(recording, at, settle=settle))
     except BaseException:
         recording.close()
         raise
@@ -166,7 +168,7 @@ class ReplayControls:
         self._workspace, self.cluster = workspace, cluster
         self.live: Workspace | None = None
         """The workspace of the recorded cluster; ``None`` for a file."""
-        self._target: tuple[float, Key | None] | None = None
+        self._target: tuple[float, Key | None, bool] | None = None
         self._steps: list[TimeStep] = []
         self._followers = 0
         self._moving: asyncio.Task[None] | None = None
@@ -178,10 +180,27 @@ class ReplayControls:
     async def last_lines(self, task: Task) -> LastLogLines:
         return await recorded_lines(self.cluster.last_lines(task.id))
 
+    def shows_last_lines(self, action: ActionSpec, context: ActionContext) -> bool:
+        """Opens the newest failed task in place of a log. Returns ``False`` for other actions, or if there is none."""
+        if action.id not in ("logs", "logs.previous") or len(context.targets) != 1:
+            return False
+        key, snapshot = context.targets[0], context.snapshot
+        if action.id == "logs.previous" and key.kind is Kind.TASK:
+            previous = previous_task(snapshot, key)
+            task = None if isinstance(previous, str) else described_failure(previous.key, snapshot)
+        else:
+            task = described_failure(key, snapshot, in_slot=True)
+        if task is None:
+            return False
+        if (context.location.view, key) != ("describe", task.key):
+            self._workspace.go(Location("describe", scope_with(context.location, task.key)))
+        self._workspace.hint("only the last lines of failed tasks were recorded")
+        return True
+
     # Moving
 
-    def go_to(self, at: float, key: Key | None) -> None:
-        self._target, self._steps = (at, key), []
+    def go_to(self, at: float, key: Key | None, *, settle: bool = False) -> None:
+        self._target, self._steps = (at, key, settle), []
         self._move_soon()
 
     def step(self, name: str) -> None:
@@ -198,7 +217,7 @@ class ReplayControls:
         while self._target is not None or self._steps:
             target, steps, self._target, self._steps = self._target, self._steps, None, []
             before = self.cluster.clock()
-            moment = await self.cluster.move(target[0] if target else before, steps)
+            moment = await self.cluster.move(target[0] if target else before, steps, settle=bool(target and target[2]))
             workspace.seen_events = self.cluster.events.total
             workspace.alarms.check()
             workspace.redraw()

@@ -431,7 +431,7 @@ class Workspace:
             return
         from tui.details.errors import described_failure
 
-        if (task := described_failure(key, self.cluster.snapshot)) is not None:
+        if (task := described_failure(key, self.cluster.snapshot, in_slot=self.is_replay)) is not None:
             from tui.logs.last_lines import LastLinesReader
 
             fetch = self.replay.last_lines if self.replay is not None else None
@@ -527,14 +527,17 @@ class Workspace:
 
     # Replay
 
-    def replay_at(self, at: float, key: Key | None = None) -> None:
-        """Shows the cluster as it was at ``at``, at the row of ``key`` if given; or says why that is not possible."""
+    def replay_at(self, at: float, key: Key | None = None, *, settle: bool = True) -> None:
+        """Shows the cluster as it was at ``at``, at the row of ``key`` if given; or says why that is not possible.
+
+        With ``settle``, the time moves on by up to a few seconds, until the state shows what occurred at ``at``.
+        """
         from tui.app.replay import open_replay
 
         if self.replay is not None:
-            self.replay.go_to(at, key)
+            self.replay.go_to(at, key, settle=settle)
         elif self._opening_replay is None or self._opening_replay.done():
-            self._opening_replay = self.start_task(open_replay(self, at, key), "Replay")
+            self._opening_replay = self.start_task(open_replay(self, at, key, settle=settle), "Replay")
 
     def resolve_time(self, text: str) -> float | None:
         from backends.replay.periods import resolve_time

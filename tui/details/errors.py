@@ -83,33 +83,39 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
     return spaced(*(line((w, "muted")) for w in (when, slot, node.name if node else "")), gap=2)
 
 
-def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
-    """Returns the latest failed task of the service or task ``key``, so that its last log lines can be shown."""
+def described_failure(key: Key, snapshot: Snapshot, *, in_slot: bool = False) -> Task | None:
+    """Returns the latest failed task of the service or task ``key``, so that its last log lines can be shown.
+
+    With ``in_slot``, a task that has not ended stands for the tasks that it replaces.
+    """
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()
+    if in_slot and own is not None and not own.is_over:
+        siblings = relations(snapshot).tasks_of(own.service_id)
+        tasks = tuple(task for task in siblings if (task.slot or task.node_id) == (own.slot or own.node_id))
     return max((t for t in tasks if t.failed and t.container_id), key=state_time, default=None)
 
 
-def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) -> None:
+def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False, title: str = "Last log lines") -> None:
     """Adds the "Last log lines" section to a detail pane.
 
-    The lines come from the newest task in ``tasks`` that has had its log fetched. With ``whole``, all fetched lines are
-    shown instead of only the last few.
+    The lines come from the newest failed task in ``tasks`` that has had its log fetched. With ``whole``, all fetched
+    lines are shown instead of only the last few.
     """
     logs = sheet.ctx.last_logs
-    read = (task for task in tasks if task.id in logs)
+    read = (task for task in tasks if task.failed and task.id in logs)  # a replay can go back to before the failure
     task = max(read, key=lambda one: (not logs[one.id].loading, state_time(one)), default=None)
     if task is None:
         return
     tail = logs[task.id]
-    sheet.head("Last log lines", () if sheet.ctx.replay else sheet.ctx.key_hint("l", "logs"))
+    sheet.head(title, () if sheet.ctx.replay else sheet.ctx.key_hint("l", "logs"))
     if tail.loading or not tail.lines:
-        sheet.note("loading" if tail.loading else tail.problem or "empty")
+        sheet.note("loading" if tail.loading else tail.problem or "its log is empty")
     for text in tail.lines if whole or sheet.full else tail.lines[-_LOG_ROWS:]:
         sheet.verbatim(text)
 
 
 def last_log_rows(task: Task, ctx: RenderContext, cells: int) -> list[Line]:
     """Renders a task's last two log lines, if they have been fetched."""
-    lines = ctx.last_logs[task.id].lines[-2:] if task.id in ctx.last_logs else ()
+    lines = ctx.last_logs[task.id].lines[-2:] if task.failed and task.id in ctx.last_logs else ()
     return [one_row("" if at else "log", text, cells=cells) for at, text in enumerate(lines)]

@@ -9,7 +9,7 @@ from backends.state.placement import why_pending
 from backends.state.relations import relations
 from backends.state.service_health import TASK_HISTORY, task_word
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
-from tui.details.errors import error_text, fingerprint, last_log_block, last_log_rows, state_time
+from tui.details.errors import described_failure, error_text, fingerprint, last_log_block, last_log_rows, state_time
 from tui.details.load import load_block, load_row, traffic_block
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
 from tui.details.spec_text import format_restart_policy
@@ -113,6 +113,9 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
     tone = "warn" if task.state == "pending" else "err" if not task.is_over or task.failed else ""
     sheet.quote("Error", error_text(task), tone, clock(state_time(task) or None, sheet.ctx.now))
     last_log_block(sheet, [task])
+    if sheet.ctx.replay and not task.is_over:
+        failed = described_failure(task.key, sheet.ctx.snapshot, in_slot=True)
+        last_log_block(sheet, [failed] if failed else [], title="Last log lines of the last failed task")
     sheet.section("Explanation", explain_failure(task, sheet.ctx.snapshot) if task.failed else "")
     others = previous_image_note(task, sheet.ctx)
     if task.failed and others and changed:

@@ -154,6 +154,7 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
         style=lambda a, ctx: "muted" if a.resolved_at is not None else "",
         detail=lambda a, ctx, cells: _detail(a, alarms(), ctx, cells),
         empty=("No alarms.", "Alarms fire while dnet-tui is running, on any page."),
+        empty_override=lambda ctx: ("No alarms.", "None had been recorded by this time.") if ctx.replay else None,
     )
 
 

@@ -214,7 +214,7 @@ def _column(
 
 
 def _time(row: EventRow, ctx: RenderContext) -> Line:
-    """Formats an event's local time with milliseconds, or its date if it is not from today."""
+    """Formats an event's local time with milliseconds, or its date if it is a day old."""
     text = clock(row.event.at, ctx.now)
     return line((text, "muted"), (f".{int(row.event.at * 1000) % 1000:03d}" if text[2] == ":" else "", "faint"))
 

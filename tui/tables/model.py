@@ -300,7 +300,7 @@ class TableModel(Generic[R]):
         if self.cursor is not None and self.cursor in self._rank_of:
             self._last_cursor = None
             return
-        if self.cursor is not None and not by_user:
+        if self.cursor is not None and not by_user and self.spec.reports_lost_row:
             self.lost = (self.cursor, before.index(self.cursor) if self.cursor in before else 0)
             self.cursor = None
         if self.lost is not None and before:

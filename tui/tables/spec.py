@@ -137,6 +137,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """Returns text to show after the row count in the table's title, such as ``on 6 of 8 nodes``."""
     footer: Callable[[RenderContext, Location, int], Sequence[Line]] | None = None
     """Returns rows pinned below the table (unconnected nodes, legends), given the width in cells."""
+    reports_lost_row: bool = True
+    """Whether the selection is cleared when its row disappears. Otherwise the cursor moves to a neighbour."""
     empty: tuple[str, str] = ("Empty.", "")
     """The bold title and the hint that are shown when the table has no rows."""
     empty_override: Callable[[RenderContext], tuple[str, str] | None] | None = None

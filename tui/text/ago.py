@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, tzinfo
+from datetime import UTC, datetime, timedelta, tzinfo
 
 from backends.state import wording
 
@@ -56,13 +56,16 @@ def duration(seconds: float) -> str:
 
 
 def clock(when: float | None, now: float, zone: tzinfo | None = None) -> str:
-    """Formats a time as ``14:32:07`` (today), ``Nov 23 14:32`` (this year) or ``2024 Nov 23``. Uses local time unless
-    ``zone`` is given.
+    """Formats a time as ``14:32:07`` (today or in the last 24 hours), ``Nov 23 14:32`` (this year) or ``2024 Nov 23``.
+
+    Uses local time unless ``zone`` is given.
     """
     if when is None:
         return ""
     then, present = _to_datetime(when, zone), _to_datetime(now, zone)
-    if then.date() == present.date():
+    # By the wall clock, so that no time of day occurs twice after a change to summer time.
+    elapsed = present.replace(tzinfo=None, microsecond=0) - then.replace(tzinfo=None, microsecond=0)
+    if then.date() == present.date() or timedelta() < elapsed < timedelta(days=1):
         return then.time().isoformat("seconds")
     if then.year == present.year:
         return f"{_MONTHS[then.month - 1]} {then.day:>2} {then:%H:%M}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,15 +13,16 @@ from msgspec.structs import replace
 
 from backends.model import EMPTY
 from backends.timeline.incident import Timeline
-from tests.unit.details.timeline_world import DEPLOY, HOUR, LOOP, NIGHT, NOW, REBOOT
+from tests.unit.details.timeline_world import DEPLOY, HOUR, LOOP, NIGHT, NOW, REBOOT, WORKER
 from tui.details.timeline.axis import MAX_SPAN, SPANS, TimeWindow, ticks
-from tui.details.timeline.incidents import lasted, summary_line
+from tui.details.timeline.incidents import incident_sheet, lasted, possible_oom_nodes, summary_line
 from tui.details.timeline.lanes import LaneChart, lane_histories, legend
 from tui.frame.layout import layout, overview_areas
 from tui.overview.last_visit import last_visit, save_visit
 from tui.overview.recap import Recap
 from tui.render import RenderContext
 from tui.screens.pages.timeline.reader import with_earlier
+from tui.tables.timeline.gaps import GAPS, gap_rows
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 
@@ -136,6 +138,39 @@ def test_the_recap_names_the_worst_and_never_calls_a_gap_quiet() -> None:
     assert [name in text(NIGHT) for name in ("rebooted", "crashing", "deployed")] == [True, True, False]
     assert "parts of this period are unknown" in text(replace(NIGHT, incidents=()))
     assert text(replace(NIGHT, incidents=(), gaps=())) == "✓ No incidents."
+
+
+def test_the_recap_is_in_the_past_tense_and_leaves_out_created_services() -> None:
+    loop = replace(LOOP, title="pay is in a crash loop", effects=("pay is still down",), count=1)
+    recap = Recap(replace(NIGHT, incidents=(loop, replace(DEPLOY, title="pay was created"))), True)
+    (row,) = map(plain, recap.lines(NOW + HOUR, 100, 5))
+    assert re.fullmatch(r"≤[\d:]{8}  ▲ pay was in a crash loop \(ongoing at [\d:]{5}\); pay was still down", row)
+    assert plain(recap.counts(1, "h")).startswith("1 incident,")
+
+
+@pytest.mark.parametrize(("age", "span"), [(0, 300), (400, 900), (2 * HOUR, 3 * HOUR), (4 * HOUR, 12 * HOUR)])
+def test_the_window_is_fitted_only_to_recent_incidents(age: float, span: float) -> None:
+    assert TimeWindow(NOW - 12 * HOUR, NOW).fitted(NOW - age) == TimeWindow(NOW - span, NOW)
+
+
+def test_a_deploy_has_changes_and_its_downtime_is_an_effect() -> None:
+    deploy = replace(DEPLOY, effects=("image a → b", "shop_web was down for 4 s"))
+    rows = joined(incident_sheet(deploy, (), RenderContext(EMPTY, NOW), 80).lines).splitlines()
+    assert [row.split()[:2] for row in rows[-2:]] == [["changes", "image"], ["effects", "shop_web"]]
+
+
+def test_exit_137_may_be_an_oom_kill_only_on_a_node_that_was_not_read() -> None:
+    killed = replace(LOOP, cause="exit 137", lanes=(*LOOP.lanes, WORKER))
+    assert possible_oom_nodes(killed, {WORKER.id: "one", "other": "two"}) == ["one"]
+    assert possible_oom_nodes(replace(killed, cause="exit 1"), {WORKER.id: "one"}) == []
+
+
+def test_a_gap_that_is_partly_covered_is_one_row() -> None:
+    gap = NIGHT.gaps[1]
+    parts = (replace(gap, end=NOW - HOUR), replace(gap, start=NOW - HOUR, total=False))
+    (row,) = gap_rows(replace(NIGHT, gaps=parts))
+    assert (row.gap.start, row.gap.end, row.uncovered[0].end) == (gap.start, NOW, NOW - HOUR)
+    assert "nothing is known from" in joined(GAPS.detail(row, RenderContext(EMPTY, NOW), 200).lines)
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 48), (100, 30), (60, 15), (40, 8)])

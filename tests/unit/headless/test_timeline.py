@@ -6,9 +6,13 @@ import json
 from collections.abc import Callable
 
 import pytest
+from msgspec.structs import replace
 
 import tests.fake  # noqa: F401  it registers the scenes
+from tests.unit.details.timeline_world import GAPS, NIGHT
 from tui import cli
+from tui.headless import plain
+from tui.headless.timeline.output import print_text
 
 Run = Callable[..., tuple[int, str, str]]
 
@@ -39,6 +43,15 @@ def test_text_has_the_evidence_only_on_request(run: Run) -> None:
     assert "Not known:" in short
     assert "task history: observe_grafana.1" in long
     assert "task history: observe_grafana.1" not in short
+
+
+def test_each_hint_follows_its_gaps_once(capfd: pytest.CaptureFixture[str]) -> None:
+    events, unreached = GAPS
+    gaps = (replace(events, source="logs", hint=""), events, unreached, replace(events, source="tasks"))
+    print_text(replace(NIGHT, incidents=(), gaps=gaps), {}, plain.Style(), evidence=False)
+
+    lines = capfd.readouterr().out.partition("Not known:\n")[2].splitlines()
+    assert [line.split()[0] for line in lines] == ["events", "tasks", "Record.", "node", "Start", "logs"]
 
 
 @pytest.mark.parametrize("scene", ["plain", "worker", "empty"])

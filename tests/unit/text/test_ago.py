@@ -62,6 +62,11 @@ def test_clock_adds_date_and_year_only_when_needed() -> None:
     assert clock(1e20, NOW, UTC) == "1970 Jan  1"
 
 
+def test_clock_keeps_the_time_of_day_for_24_hours() -> None:
+    assert clock(NOW - 86399, NOW, UTC) == "14:32:08"
+    assert clock(NOW + 86399, NOW, UTC) == "Nov 25 14:32"
+
+
 def test_clock_uses_the_given_time_zone() -> None:
     assert clock(NOW, NOW, timezone(timedelta(hours=2))) == "16:32:07"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.actions.spec import ActionSpec
 
 NO_CHANGES = "nothing can be changed in a replay"
-_LOGS = "logs were not recorded, only the last lines of failed tasks"
+_LOGS = "logs were not recorded, only the last lines of failed tasks, which their details show"
 _INSPECT = "the output of docker inspect was not recorded"
 _FILES = "files were not recorded"
 _TESTS = "a replay cannot test the network"

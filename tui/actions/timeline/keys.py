@@ -86,7 +86,7 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
         "Offers the ways to reach the nodes that SSH does not, such as the temporary Swarm link.",
         "L",
         call="link-offer",
-        views=frozenset({"timeline", "gaps"}),
+        views=frozenset({"timeline", "incident", "gaps"}),
         when=_has_nodes,
     ),
     page_key(

@@ -54,6 +54,11 @@ class TimeWindow(Struct, frozen=True):
         start = max(latest - MAX_SPAN, min(self.start, latest - self.span))
         return TimeWindow(start, min(latest, start + self.span))
 
+    def fitted(self, earliest: float) -> TimeWindow:
+        """Zooms in on the end of the window, if the time from ``earliest`` on is only a small part of it."""
+        span = next((span for span in SPANS[1:] if span >= 1.1 * (self.end - earliest)), math.inf)
+        return TimeWindow(self.end - span, self.end) if span <= self.span / 3 else self
+
     def zoomed(self, step: int, at: float) -> TimeWindow:
         """Returns the next shorter (``step`` -1) or longer (1) period with ``at`` in its middle, if there is one."""
         levels = [span for span in SPANS[::step] if (span - self.span) * step > 0.1 * self.span]

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from backends.state.wording import listing
+from tui.details.machines.access import blocked_nodes
 from tui.details.sheet import Sheet
 from tui.render import RenderContext
-from tui.text.ago import duration, moment
+from tui.text.ago import clock, duration, moment
 from tui.text.span import Line, Span
 from tui.text.symbols import bullet
 
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
 
 #: Maximum number of other incidents and of lanes that a description names.
 _MAX_LISTED = 8
+#: Among the changes of a deploy, this marks an effect.
+_DOWNTIME = re.compile(r"(\S+ was|\S+ is still|\d+ more services were) down\b")
 
 
 def rank(incident: Incident) -> int:
@@ -41,6 +45,19 @@ def summary_line(incident: Incident) -> Line:
     is_counted = incident.count == 1 or any(f"{incident.count:{form}}" in incident.summary for form in ("", ","))
     count = "" if is_counted else f" ({incident.count:,} times)"
     return (incident_symbol(incident), (incident.title, "bold"), (count + rest, ""))
+
+
+def start_text(incident: Incident, now: float) -> str:
+    """Formats an incident's start for a list, as an upper bound if it may have begun earlier."""
+    return ("≤" if incident.started_earlier else "") + clock(incident.start, now)
+
+
+def possible_oom_nodes(incident: Incident, unread: Mapping[str, str]) -> list[str]:
+    """Returns the names of the ``unread`` nodes (names by ID) on which the incident's exit code 137 is unexplained."""
+    if "exit 137" not in incident.cause:
+        return []
+    involved = {*(key.id for key in incident.lanes), *(observation.node for observation in incident.evidence)}
+    return sorted(name for id, name in unread.items() if id in involved or name in involved)
 
 
 def lasted(incident: Incident) -> str:
@@ -70,7 +87,13 @@ def incident_sheet(incident: Incident, names: Sequence[str], ctx: RenderContext,
         sheet.fact("time", start)
     sheet.fact("count", f"{incident.count:,}" if incident.count > 1 else "")
     sheet.fact("cause", incident.cause or (("not established", "muted") if rank(incident) < 2 else ""))
-    sheet.facts("effects", incident.effects)
+    if nodes := possible_oom_nodes(incident, {id: ctx.snapshot.node_name(id) for id in blocked_nodes(ctx)}):
+        reach = f" reaches {listing(nodes)}, which can tell whether it was an OOM kill"
+        sheet.fact("hint", (ctx.hint("L"), "strong bold"), reach)
+    is_update = incident.kind in ("deploy", "rollback")
+    changes = [text for text in incident.effects if is_update and not _DOWNTIME.match(text)]
+    sheet.facts("changes", changes)
+    sheet.facts("effects", (text for text in incident.effects if text not in changes))
     sheet.facts("same time", incident.concurrent[:_MAX_LISTED])
     if (more := len(incident.concurrent) - _MAX_LISTED) > 0:
         sheet.fact("", (f"and {more:,} more", "muted"))

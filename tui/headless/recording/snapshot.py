@@ -26,7 +26,7 @@ from tui.headless.load import wait_for_metrics
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
-from tui.text.ago import clock, plural, size
+from tui.text.ago import moment, plural, size
 
 #: Seconds that a recording may begin late or end early before the message points it out.
 _TOLERANCE = 30.0
@@ -47,7 +47,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         gaps = f", with {plural(len(spans) - 1, 'gap')}" if len(spans) > 1 else ""
         is_partial = first - since > _TOLERANCE or min(until, now) - last > _TOLERANCE
         rest = "; the rest of the period was not recorded" if is_partial else ""
-        _report(target, f"the recording from {clock(first, now)} to {clock(last, now)}{gaps}{rest}")
+        _report(target, f"the recording from {moment(first, now)} to {moment(last, now)}{gaps}{rest}")
         return 0
     if until < now:
         raise RecordingError("Nothing was recorded in that period.", hint="Omit --until to write the present state.")

@@ -11,6 +11,7 @@ from backends.api import Json
 from backends.model import Key
 from backends.state.wording import listing
 from backends.timeline.incident import HistoryGap, Incident, Timeline
+from tui.details.timeline.incidents import possible_oom_nodes
 from tui.headless import plain
 
 
@@ -70,12 +71,16 @@ def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style,
         return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
 
     indent = " " * (len(clock(timeline.since)) + 2)
+    unread = {gap.lane.id: names.get(gap.lane, "") for gap in timeline.gaps if gap.lane and gap.source == "engine"}
     for incident in timeline.incidents:
         earlier = " (may have begun earlier)" if incident.started_earlier else ""
         kind = f"  {incident.kind.value:<16}  "
         plain.line(
             ((clock(incident.start), "muted"), (kind, incident.severity), (incident.summary + earlier, "")), style
         )
+        if nodes := possible_oom_nodes(incident, {id: name for id, name in unread.items() if name}):
+            hint = f"it may have been an OOM kill; {listing(nodes)} could tell, but could not be read"
+            plain.line(((f"{indent}{'':<18}{hint}", "muted"),), style)
         if incident.concurrent:
             plain.line(((f"{indent}{'':<18}at the same time: {'; '.join(incident.concurrent)}", "muted"),), style)
         for seen in incident.evidence if evidence else ():
@@ -91,24 +96,30 @@ def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style,
 def _print_gaps(
     timeline: Timeline, names: Mapping[Key, str], style: plain.Style, clock: Callable[[float], str]
 ) -> None:
-    """Prints one line for each source, reason and period, with the objects that have that gap."""
-    periods: dict[tuple[Key | None, str, str], list[list[float]]] = defaultdict(list)
+    """Prints one line for each source, reason and period, with the objects that have that gap.
+
+    The lines that share a hint are printed together, above it.
+    """
+    periods: dict[tuple[Key | None, str, str, str], list[list[float]]] = defaultdict(list)
     for gap in timeline.gaps:
-        parts = periods[gap.lane, gap.source, gap.reason]
+        parts = periods[gap.lane, gap.source, gap.reason, gap.hint]
         if parts and gap.start <= parts[-1][1]:
             parts[-1][1] = gap.end
         else:
             parts.append([gap.start, gap.end])
-    lines: dict[tuple[str, str, str], list[str]] = defaultdict(list)
-    for (lane, source, reason), parts in periods.items():
+    by_hint: dict[str, dict[tuple[str, str, str], list[str]]] = defaultdict(lambda: defaultdict(list))
+    for (lane, source, reason, hint), parts in periods.items():
+        lines = by_hint[hint]
         for start, end in parts:
             first = f"from {clock(start)} " if start > timeline.since + 1 else ""
             last = f"until {clock(end)}" if end < timeline.until - 1 else ""
             lines[f"{first}{last}".strip(), source, reason] += [] if lane is None else [names.get(lane, lane.id[:12])]
     plain.write("\n")
     plain.line((("Not known:", "bold"),), style)
-    for (period, source, reason), objects in lines.items():
-        of = f" of {listing(sorted(objects), plain.MAX_NAMES)}" if objects else ""
-        plain.line(((f"  {source}{of}", "warn"), (f"{period and f' {period}'}: {reason}", "")), style)
-    for hint in dict.fromkeys(gap.hint for gap in timeline.gaps if gap.hint):
-        plain.line(((f"  {hint}", "muted"),), style)
+    # Gaps without a hint come last, so that no hint seems to be theirs.
+    for hint, lines in sorted(by_hint.items(), key=lambda group: not group[0]):
+        for (period, source, reason), objects in lines.items():
+            of = f" of {listing(sorted(objects), plain.MAX_NAMES)}" if objects else ""
+            plain.line(((f"  {source}{of}", "warn"), (f"{period and f' {period}'}: {reason}", "")), style)
+        if hint:
+            plain.line(((f"    {hint}", "muted"),), style)

@@ -181,7 +181,8 @@ class OverviewPage(ListPage):
             self._show_body()
 
     def _open_timeline(self) -> None:
-        self.ui.go(Location("timeline", argument=f"{self._recap.timeline.since:.3f}" if self._recap else ""))
+        recap = self._recap
+        self.ui.go(Location("timeline", argument=f"{recap.timeline.since:.3f}" if recap and recap.since_visit else ""))
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
         if message.view is self.recap_view:

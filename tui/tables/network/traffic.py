@@ -66,7 +66,8 @@ def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
     nodes = defaultdict[str, list[str]](list)
     for id, reason in traffic.missing:
         obstacle = ctx.access_status[id].obstacle if is_blocked(id, ctx) else None
-        nodes[obstacle.reason if obstacle else reason].append(ctx.snapshot.node_name(id))
+        name = ctx.snapshot.node_name(id)
+        nodes[(obstacle.reason if obstacle else reason).removeprefix(f"{name}: ")].append(name)
     rows: list[Line] = []
     for reason, names in nodes.items():
         sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else bullet("look")
@@ -85,6 +86,8 @@ def _since(ctx: RenderContext, _: Location) -> str:
 
 def _empty(ctx: RenderContext) -> tuple[str, str] | None:
     traffic = ctx.traffic(False)
+    if ctx.replay:
+        return "No connections were recorded at this time.", "A recording samples them once a minute."
     unread = traffic is not None and traffic.missing and not traffic.since
     if traffic is not None and unread and any(reason == NO_RESPONSE_YET for _, reason in traffic.missing):
         return "Querying the nodes.", "Connections appear a few seconds after the page opens."

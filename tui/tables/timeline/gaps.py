@@ -24,6 +24,8 @@ class GapRow(Struct, frozen=True):
     gap: HistoryGap
     name: str
     key: Key
+    uncovered: tuple[HistoryGap, ...]
+    """The parts that no other source covers."""
 
     @property
     def order(self) -> tuple[bool, bool, str, float]:
@@ -33,10 +35,10 @@ class GapRow(Struct, frozen=True):
 
 
 def _joined(gaps: Iterable[HistoryGap]) -> Iterable[HistoryGap]:
-    """Joins the gaps that touch, and differ only in their period."""
+    """Joins the gaps that touch, and differ only in their period and in whether they are total."""
     runs: dict[HistoryGap, list[HistoryGap]] = {}
     for gap in sorted(gaps, key=lambda gap: gap.start):
-        run = runs.setdefault(replace(gap, start=0.0, end=0.0), [])
+        run = runs.setdefault(replace(gap, start=0.0, end=0.0, total=False), [])
         if run and gap.start <= run[-1].end + 1:
             run[-1] = replace(run[-1], end=max(run[-1].end, gap.end))
         else:
@@ -49,12 +51,29 @@ def gap_rows(timeline: Timeline | None) -> Iterable[GapRow]:
         return ()
     names = {lane.key: lane.name for lane in timeline.lanes}
     rows: dict[Key, GapRow] = {}
+    totals: dict[tuple[Key | None, str, str], list[HistoryGap]] = {}
+    for gap in _joined(gap for gap in timeline.gaps if gap.total):
+        totals.setdefault((gap.lane, gap.source, gap.reason), []).append(gap)
     for gap in _joined(timeline.gaps):
+        parts = totals.get((gap.lane, gap.source, gap.reason), ())
+        uncovered = tuple(part for part in parts if gap.start <= part.start <= gap.end)
         key = Key(Kind.ENGINE, f"gap/{gap.lane}/{gap.source}")
         if key in rows:
             key = Key(Kind.ENGINE, f"{key.id}/{gap.start}/{gap.reason}")
-        rows[key] = GapRow(gap, "cluster" if gap.lane is None else names.get(gap.lane, gap.lane.id[:12]), key)
+        name = "cluster" if gap.lane is None else names.get(gap.lane, gap.lane.id[:12])
+        rows[key] = GapRow(gap, name, key, uncovered)
     return rows.values()
+
+
+def _impact(row: GapRow, now: float) -> str:
+    if not row.uncovered:
+        return "some incidents may be missing; other sources show the rest"
+    first, last = row.uncovered[0].start, row.uncovered[-1].end
+    if len(row.uncovered) > 1:
+        return f"nothing is known about {len(row.uncovered)} periods from {period(first, last, now)}"
+    if (first, last) == (row.gap.start, row.gap.end):
+        return "nothing is known about this period"
+    return f"nothing is known from {period(first, last, now)}; otherwise some incidents may be missing"
 
 
 def _detail(row: GapRow, ctx: RenderContext, cells: int) -> Detail:
@@ -62,7 +81,7 @@ def _detail(row: GapRow, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("reason", gap.reason)
     sheet.fact("hint", gap.hint)
     sheet.fact("period", period(gap.start, gap.end, ctx.now), (f"   {duration(gap.end - gap.start)}", "muted"))
-    sheet.fact("extent", "no other source covers it" if gap.total else "other sources cover it in part")
+    sheet.fact("impact", _impact(row, ctx.now))
     return Detail(f"{row.name}: {gap.source}", sheet.lines)
 
 
@@ -74,9 +93,13 @@ def gaps_table(get_timeline: Callable[[], Timeline | None]) -> TableSpec[GapRow]
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            Column("name", "NAME", 14, lambda r, ctx: r.name, lambda r, ctx: r.order, truncate="m", keep=True),
-            Column("source", "SOURCE", 14, lambda r, ctx: r.gap.source, lambda r, ctx: r.gap.source, keep=True),
-            Column("from", "FROM", 12, lambda r, ctx: muted(clock(r.gap.start, ctx.now)), drop_order=1),
+            Column(
+                "name", "NAME", 14, lambda r, ctx: r.name, lambda r, ctx: r.order, truncate="m", keep=True, narrow=10
+            ),
+            Column(
+                "source", "SOURCE", 14, lambda r, ctx: r.gap.source, lambda r, ctx: r.gap.source, keep=True, narrow=12
+            ),
+            Column("from", "FROM", 12, lambda r, ctx: muted(clock(r.gap.start, ctx.now)), drop_order=1, narrow=8),
             Column(
                 "until",
                 "UNTIL",
@@ -84,11 +107,14 @@ def gaps_table(get_timeline: Callable[[], Timeline | None]) -> TableSpec[GapRow]
                 lambda r, ctx: muted(clock(r.gap.end, ctx.now)),
                 lambda r, ctx: r.gap.end,
                 drop_order=2,
+                narrow=8,
             ),
-            Column("reason", "REASON", 0, lambda r, ctx: r.gap.reason, keep=True, narrow=28),
+            Column("reason", "REASON", 0, lambda r, ctx: r.gap.reason, truncate="w", keep=True, wraps=True, narrow=24),
         ),
         order=("name",),
-        fault=lambda r, ctx: r.gap.total,
+        extra_lines=lambda *_: (),
+        reports_lost_row=False,
+        fault=lambda r, ctx: bool(r.uncovered),
         detail=_detail,
         empty=("No gaps.", "Every source covers the whole period."),
         shows_ages=False,

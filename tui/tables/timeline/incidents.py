@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from backends.model import Key, Kind
-from tui.details.timeline.incidents import incident_sheet, lasted, rank, summary_line
+from tui.details.timeline.incidents import incident_sheet, lasted, rank, start_text, summary_line
 from tui.render import Detail, RenderContext
-from tui.tables.cells import time_column
 from tui.tables.spec import Column, TableSpec
-from tui.text.ago import clock, day, moment
+from tui.text.ago import day, moment
 from tui.text.span import Line, muted
 
 if TYPE_CHECKING:
@@ -49,9 +49,11 @@ def incident_rows(timeline: Timeline | None) -> list[IncidentRow]:
 
 
 def evidence_rows(incident: Incident) -> Iterable[EvidenceRow]:
-    """A row keeps its key when a later reading adds evidence before it."""
+    """A row keeps its key when a later reading adds evidence before it, or words it differently."""
+    counts = Counter[tuple[float, str]]()
     for position, observation in enumerate(dict.fromkeys(incident.evidence)):
-        yield EvidenceRow(observation, position, Key(Kind.ENGINE, f"evidence/{hash(observation)}"))
+        counts[origin := (observation.at, observation.source)] += 1
+        yield EvidenceRow(observation, position, Key(Kind.ENGINE, f"evidence/{origin}/{counts[origin]}"))
 
 
 def _detail(row: IncidentRow, ctx: RenderContext, cells: int) -> Detail:
@@ -78,8 +80,15 @@ def incidents_table(
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            time_column(
-                "time", "TIME", lambda r, ctx: muted(clock(r.incident.start, ctx.now)), lambda r, ctx: r.incident.start
+            Column(
+                "time",
+                "TIME",
+                13,
+                lambda r, ctx: muted(start_text(r.incident, ctx.now)),
+                lambda r, ctx: r.incident.start,
+                keep=True,
+                sort_key="B",
+                descending=True,
             ),
             Column(
                 "incident",
@@ -90,7 +99,7 @@ def incidents_table(
                 truncate="w",
                 keep=True,
                 wraps=True,
-                narrow=62,
+                narrow=61,
             ),
             Column("lasted", "LASTED", 13, lambda r, ctx: muted(lasted(r.incident)), align="r", drop_order=1),
             Column("kind", "KIND", 16, lambda r, ctx: muted(r.incident.kind.value), wide=True),
@@ -106,6 +115,7 @@ def incidents_table(
         empty=("No incidents found.", ""),
         empty_override=empty,
         cursor_stays_on_top=True,
+        reports_lost_row=False,
         shows_ages=False,
     )
 
@@ -151,6 +161,7 @@ def evidence_table(get_row: Callable[[], IncidentRow | None]) -> TableSpec[Evide
         fault=lambda r, ctx: True,
         detail=lambda _, ctx, cells: describe_incident(get_row(), ctx, cells),
         empty=("No evidence.", ""),
+        reports_lost_row=False,
         shows_ages=False,
     )
 

@@ -41,7 +41,7 @@ class IncidentPage(ListPage):
 
     @property
     def idle_actions(self) -> frozenset[str]:
-        return frozenset({"list.faults"})
+        return frozenset({"list.faults"} if self.ui.timeline.is_recorded else {"list.faults", "incident.replay"})
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         top = max(1, min(len(self.detail.lines), (height - 2) // 2))
@@ -74,6 +74,7 @@ class IncidentPage(ListPage):
     def _on_reading(self) -> None:
         self._find_incident()
         self.reload_rows()
+        self.ui.redraw_footer()
 
     def show_detail(self) -> None:
         if self.ctx is not None:

@@ -68,6 +68,8 @@ class TimelinePage(ListPage):
         self._replayed: float | None = None
         """The replayed time to which the time cursor last moved."""
         self._opened_with: str | None = None
+        self._fits = False
+        """Whether the window is fitted to the incidents: until the user chooses a period or moves on the lanes."""
         self._acts |= {
             "timeline-replay": self._replay,
             "timeline-zoom-in": partial(self._zoom, -1),
@@ -141,6 +143,7 @@ class TimelinePage(ListPage):
                 since = max(min(since, session.clock() - DEFAULT_SPAN / 2), session.replay.spans[0][0])
         self._window = TimeWindow(min(since, now - SPANS[0]), now).within(now)
         self._latest, self._at, self._followed = now, session.clock(), None
+        self._fits = not start
 
     def close(self) -> None:
         self.ui.timeline.unfollow(self._on_reading)
@@ -176,6 +179,8 @@ class TimelinePage(ListPage):
         idle = {"list.faults", "save"}
         if self.table.cursor_row is None:
             idle.add("timeline.open")
+        if not self.ui.timeline.is_recorded:
+            idle.add("timeline.replay")
         return frozenset(idle)
 
     def is_listed(self, ctx: RenderContext) -> bool:
@@ -199,6 +204,10 @@ class TimelinePage(ListPage):
                     start = min(start + timeline.until - self._latest, self._at)
                 self._window = TimeWindow(start, timeline.until).within(timeline.until)
             self._latest = timeline.until
+        if self._fits and timeline is not None and timeline.incidents:
+            earliest = min(self.ui.session.clock(), *(incident.start for incident in timeline.incidents))
+            start = min(self.ui.timeline.since, self._latest - SPANS[0])
+            self._window = TimeWindow(start, self._latest).within(self._latest).fitted(earliest)
         if self.ctx is not None:
             self.table.update(self.ctx)
             self._select_lanes()
@@ -331,7 +340,7 @@ class TimelinePage(ListPage):
         timeline, key = self._timeline, self.ui.keymap.key
         rows = wrapped(self.ui.timeline.problem, cells, "warn", limit=2)
         if timeline is not None and timeline.gaps:
-            text = f"Gaps in {listing(list(dict.fromkeys(gap.source for gap in timeline.gaps)), 6)}"
+            text = "Gaps: some incidents may be missing"
             keys = hints.keys((key("timeline.gaps"), "reasons"))
             if blocked := sorted(map(ctx.snapshot.node_name, blocked_nodes(ctx))):
                 nodes = listing(blocked) if len(blocked) < 3 else plural(len(blocked), "node")
@@ -368,6 +377,7 @@ class TimelinePage(ListPage):
 
     def _select(self, lane: int | None, cell: int | None) -> None:
         """Moves the cursor on the lanes. ``None`` keeps the current lane or time."""
+        self._fits = False
         if lane is not None and self._histories:
             self._lane = self._histories[max(0, min(lane, len(self._histories) - 1))].lane.key
         if chart := self._chart:
@@ -415,6 +425,10 @@ class TimelinePage(ListPage):
         return False
 
     def _zoom(self, step: int) -> None:
+        row: IncidentRow | None = self.table.cursor_row
+        is_selected = self.ui.session.replay is None or self.table.left_key is not None
+        if row is not None and is_selected and not self._describes_lane:
+            self._at = max(row.incident.start, self.ui.timeline.since)
         window = self._window.zoomed(step, self._at)
         if window == self._window:
             self.ui.hint(f"the timeline shows at {'most' if step > 0 else 'least'} {duration(SPANS[-(step > 0)])}")
@@ -426,6 +440,7 @@ class TimelinePage(ListPage):
     def _show_period(self, window: TimeWindow) -> None:
         """Moves the window, and reads further back if it needs that: at least twice as far, to read seldom."""
         self._window, since = window.within(self._latest), self.ui.timeline.since
+        self._fits = False
         if self._window.start < since - 1:
             self._read_from(max(min(self._window.start, 2 * since - self._latest), self._latest - MAX_SPAN))
 

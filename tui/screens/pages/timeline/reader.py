@@ -99,6 +99,11 @@ class TimelineReader:
         session = self._ui.session
         return session.replay.spans[-1][1] if session.replay is not None else session.clock()
 
+    @property
+    def is_recorded(self) -> bool:
+        """Whether some of the period can be replayed."""
+        return self.timeline is not None and bool(self.timeline.recorded)
+
     def follow(self, listener: Callable[[], None], since: float | None = None) -> None:
         """Calls ``listener`` after each change, until ``unfollow``. With ``since``, starts a new reading from then."""
         self._listener = listener

@@ -1,0 +1,89 @@
+"""Finds the time at which a recording shows what an event caused.
+
+An event arrives before the listing that contains its result. In between, a task that has failed still seems to run.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from backends.model import Event, Kind, Task
+from backends.model.task import ENDED
+from backends.replay.periods import Spans
+
+if TYPE_CHECKING:
+    from backends.recording.api import RecordedHistory
+
+#: Most seconds by which a time is moved.
+MAX_LAG = 5.0
+#: Seconds after an event within which any change of its object counts as its result. Tasks are matched by state.
+_OBJECT_LAG = 2.0
+#: Seconds within which an event reaches the recorder, and the records of one occurrence agree on its time.
+_DELIVERY = 0.25
+_MAX_EVENTS = 5000
+_KINDS = {kind.value: kind for kind in (Kind.TASK, Kind.SERVICE, Kind.NODE, Kind.CONTAINER)}
+#: Other events of a container, such as those of a health check's command, leave its state as it is.
+_CONTAINER_CHANGES = ("create", "start", "die", "destroy", "pause", "unpause", "health_status")
+
+
+class SettledTimes:
+    """Finds the times at which the recorded state agrees with the events. The methods block."""
+
+    def __init__(self, recording: RecordedHistory, spans: Spans) -> None:
+        self._recording, self._spans = recording, spans
+        self._covered = (math.inf, math.inf)
+        self._lags: Sequence[tuple[float, float]] = ()
+        """When each event around the ``_covered`` period occurred, and when its result was recorded; oldest first."""
+
+    def showing(self, at: float) -> float:
+        """Returns the time that shows what occurred at the recorded time ``at``."""
+        return self._settled(min(at + _DELIVERY, self._span_of(at)[1]))
+
+    def adjacent_event(self, at: float, step: int) -> float | None:
+        """Returns the nearest time after (``step`` 1) or before (-1) ``at`` that shows another event and its result."""
+        recorded: float | None = at
+        while recorded is not None and (recorded := self._recording.adjacent_event(recorded, step)) is not None:
+            if ((settled := self._settled(recorded)) - at) * step > 0:
+                return settled
+        return None
+
+    def _span_of(self, at: float) -> tuple[float, float]:
+        return next(((start, end) for start, end in self._spans if start <= at <= end), (at, at))
+
+    def _settled(self, at: float) -> float:
+        """Also waits for the results of the events that occur meanwhile."""
+        if not self._covered[0] <= at <= self._covered[1]:
+            start, end = self._span_of(at)
+            self._lags = sorted(self._read_lags(max(start, at - 2 * MAX_LAG), min(end, at + MAX_LAG)))
+            self._covered = (max(start, at - MAX_LAG), at)
+        settled = at
+        for occurred, shown in self._lags:
+            if occurred <= settled < shown <= at + MAX_LAG:
+                settled = shown
+        return settled
+
+    def _read_lags(self, since: float, until: float) -> Iterator[tuple[float, float]]:
+        events: defaultdict[Kind, defaultdict[str, list[Event]]] = defaultdict(lambda: defaultdict(list))
+        for event in self._recording.events(since, until, _MAX_EVENTS):
+            kind = _KINDS.get(event.type)
+            if kind is not None and (kind is not Kind.CONTAINER or event.action.startswith(_CONTAINER_CHANGES)):
+                events[kind][event.id].append(event)
+        for kind, waiting in events.items():
+            for at, id, version in self._recording.versions(kind, since, until):
+                for event in tuple(waiting.get(id, ())):
+                    if _is_result(event, at, version):
+                        waiting[id].remove(event)
+                        if at - event.at <= MAX_LAG:
+                            yield event.at, at
+
+
+def _is_result(event: Event, at: float, version: object) -> bool:
+    """``version`` is the event's object as recorded at ``at``, or ``None`` if it was removed then."""
+    if not isinstance(version, Task):
+        return event.at <= at <= event.at + (MAX_LAG if event.type == "task" else _OBJECT_LAG)
+    if event.action in ENDED:
+        return version.is_over
+    return event.action != "running" or version.state == "running" or version.is_over
