@@ -42,7 +42,7 @@ class Redactor:
         self._pair: Callable[[str, str], tuple[str, str]] = lru_cache(_CACHED)(self._redacted_pair)
         self._is_secret_name = lru_cache(_CACHED)(is_secret_name)
         self._arguments = lru_cache(_CACHED)(_arguments)
-        self._secret_fields = cache(_secret_fields)
+        self._secret_fields: Callable[[type], tuple[str, ...]] = cache(_secret_fields)
 
     def __call__(self, value: T) -> T:
         return cast("T", self._walk(value))

@@ -51,7 +51,17 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             title = f"{plural(len(lanes), 'service')} of stack {stack} were {verb}"
             effects = _shortened([*map(_one_line, run)])
             evidence = tuple(seen for incident in run for seen in incident.evidence)
-            result.append(replace(run[0], end=_end(run), title=title, effects=effects, lanes=lanes, evidence=evidence))
+            result.append(
+                replace(
+                    run[0],
+                    is_creation=False,
+                    end=_end(run),
+                    title=title,
+                    effects=effects,
+                    lanes=lanes,
+                    evidence=evidence,
+                )
+            )
     return result
 
 

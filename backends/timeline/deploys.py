@@ -303,6 +303,7 @@ def update_incident(past: Past, update: PastUpdate) -> Incident:
         # A new leader may have rewritten the service since.
         started_earlier=update.state == "changed" and all(seen.source == "service" for seen in update.evidence),
         title=title,
+        is_creation=update.state == "created",
         cause=f"{failed} failed{f' ({reasons})' if reasons else ''}" if update.failures else "",
         effects=changes_text(changes),
         lanes=(Key(Kind.SERVICE, update.service_id),),

@@ -167,7 +167,7 @@ def _with_concurrent(incidents: Sequence[Incident]) -> Iterator[Incident]:
         first = max(bisect_left(starts, incident.start - _SAME_TIME), index - _MAX_CONCURRENT)
         last = min(bisect_right(starts, incident.start + _SAME_TIME), index + _MAX_CONCURRENT + 1)
         near = [other for other in incidents[first:last] if other is not incident and not other.started_earlier]
-        near = [other for other in near if other.lanes[:1] != incident.lanes[:1] or not other.title.endswith("created")]
+        near = [other for other in near if other.lanes[:1] != incident.lanes[:1] or not other.is_creation]
         near.sort(key=lambda other: abs(other.start - incident.start))
         yield replace(incident, concurrent=tuple(other.title for other in near[:_MAX_CONCURRENT]))
 

@@ -64,6 +64,8 @@ class Incident(Value, frozen=True, kw_only=True):
     concurrent: tuple[str, ...] = ()
     """Titles of what happened at the same time, without evidence of a connection."""
     count: int = 1
+    is_creation: bool = False
+    """True if a service was created, and nothing else."""
     lanes: tuple[Key, ...] = ()
     """The subject first, then the other nodes and services that were affected."""
     evidence: tuple[Observation, ...] = ()

@@ -288,7 +288,10 @@ async def test_no_action_changes_runs_or_dials_anything(night: Night, monkeypatc
             if refusal := replay_refusal(action):
                 # WHEN it is refused THEN it is not run, and the user is told why
                 app.main.toast.hide()
-                workspace.run_action_spec(replace(action, run=forbidden), replace(workspace.context(), targets=()))
+                context = workspace.context()
+                if action.id.startswith("logs"):  # on a failing row, these show its recorded lines instead
+                    context = replace(context, targets=())
+                workspace.run_action_spec(replace(action, run=forbidden), context)
                 assert refusal[1:] in app.main.toast.text, action.id
                 continue
             assert not action.changes

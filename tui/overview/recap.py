@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from backends.timeline.incident import Incident, Timeline
 
 
-_PRESENT_TENSE = re.compile(r" (is|has)(?= (being|in a|down|still|no leader)\b)")
+_PRESENT_TENSE = re.compile(r" (is|has)(?= (being|in a|down|still|no leader|failing to|\d+ pending)\b)")
 
 
 def _as_of(incident: Incident, time: str) -> Incident:
@@ -48,11 +48,7 @@ class Recap(Struct, frozen=True):
     @property
     def incidents(self) -> list[Incident]:
         """The incidents other than the creation of a service."""
-        return [
-            incident
-            for incident in self.timeline.incidents
-            if not (incident.severity == "chg" and incident.title.endswith(" was created"))
-        ]
+        return [incident for incident in self.timeline.incidents if not incident.is_creation]
 
     @property
     def rows(self) -> int:

@@ -142,7 +142,7 @@ def test_the_recap_names_the_worst_and_never_calls_a_gap_quiet() -> None:
 
 def test_the_recap_is_in_the_past_tense_and_leaves_out_created_services() -> None:
     loop = replace(LOOP, title="pay is in a crash loop", effects=("pay is still down",), count=1)
-    recap = Recap(replace(NIGHT, incidents=(loop, replace(DEPLOY, title="pay was created"))), True)
+    recap = Recap(replace(NIGHT, incidents=(loop, replace(DEPLOY, title="pay was created", is_creation=True))), True)
     (row,) = map(plain, recap.lines(NOW + HOUR, 100, 5))
     assert re.fullmatch(r"≤[\d:]{8}  ▲ pay was in a crash loop \(ongoing at [\d:]{5}\); pay was still down", row)
     assert plain(recap.counts(1, "h")).startswith("1 incident,")
