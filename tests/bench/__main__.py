@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 import os
 import subprocess
 import sys
 
-from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, recording, soak
+from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, recording, soak, timeline
 from tests.bench.flood import flood
 
 
@@ -54,6 +55,8 @@ def main() -> None:
     metrics.table(*((10, 1000) if options.quick else (100, 10_000)))
     print()
     recording.table([1000] if options.quick else [1000, 10_000])
+    for containers in (1000,) if options.quick else (1000, 10_000):
+        asyncio.run(timeline.table(containers))
     if not options.quick:
         print(f"\n{profile.profile()}\n\n{soak.soak()}", flush=True)
     if os.geteuid() == 0 and not options.quick:

@@ -74,7 +74,7 @@ def _bad_night(containers: int) -> Sources:
     )
 
 
-async def _table(containers: int) -> None:
+async def table(containers: int) -> None:
     async with FakeServer(open_scene("synthetic", count=containers, clock=time.time)) as server:
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         async with contextlib.aclosing(EngineCluster(engine, interest=Interest(kinds=_KINDS))) as cluster:
@@ -97,4 +97,4 @@ async def _table(containers: int) -> None:
 
 if __name__ == "__main__":
     for size in sys.argv[1:] or (1000, 10_000):
-        asyncio.run(_table(int(size)))
+        asyncio.run(table(int(size)))

@@ -208,7 +208,7 @@ class TimelinePage(ListPage):
             earliest = min(self.ui.session.clock(), *(incident.start for incident in timeline.incidents))
             start = min(self.ui.timeline.since, self._latest - SPANS[0])
             self._window = TimeWindow(start, self._latest).within(self._latest).fitted(earliest)
-        if self.ctx is not None:
+        if self.ctx is not None and self.is_attached:
             self.table.update(self.ctx)
             self._select_lanes()
             self.show_all()
