@@ -56,7 +56,7 @@ async def swarm() -> AsyncIterator[Swarm]:
             name: SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
             for name, server in servers.items()
         }
-        cluster = EngineCluster(engines[scene.host], interest=Interest(kinds=frozenset({Kind.CONTAINER})))
+        cluster = EngineCluster(engines[scene.host], interest=Interest(kinds=frozenset({Kind.CONTAINER, Kind.NETWORK})))
         stack.push_async_callback(cluster.aclose)
         await cluster.start()
         await until(lambda: len(cluster.snapshot.nodes) == 8, "all nodes")

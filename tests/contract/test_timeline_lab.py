@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
 from tests.lab.night import PASSWORD, Happening, night_lab, play
@@ -157,3 +158,29 @@ def test_the_swarm_link_reads_a_node_and_is_no_incident_itself(night: Night) -> 
     assert linked.subjects == expected_subjects(night), linked.summaries
     assert "engine log" not in linked.gaps_of("worker1")
     assert night.timeline().subjects == expected_subjects(night)
+
+
+@slow
+def test_a_recorded_night_has_the_same_incidents_also_after_the_manager_restarts() -> None:
+    require_lab()
+    with night_lab(f"recorded-{os.getpid()}") as lab:
+        # GIVEN a night during which the recorder ran
+        script = 'echo $$ >/run/recorder.pid; exec "$0" -m tui.cli record'
+        argv = lab.manager.enter(["sh", "-c", script, sys.executable], cwd=REPOSITORY)
+        with subprocess.Popen(argv, stderr=subprocess.PIPE, text=True) as recorder:
+            try:
+                assert "recording" in recorder.stderr.readline()
+                night = Night(lab, play(lab))
+                before = night.timeline()
+                # WHEN a restart loses the manager's events, and renews the times of running tasks
+                lab.manager.restart_engine()
+                wait_for(lambda: len(lab.ready_nodes()) == 3, "the nodes", 120)
+                after = night.timeline()
+            finally:
+                lab.manager.run("sh", "-c", 'kill "$(cat /run/recorder.pid)"')
+    # THEN
+    assert before.subjects == expected_subjects(night), before.summaries
+    assert after.summaries[: len(before.summaries)] == before.summaries
+    assert [kind for kind, _ in after.subjects[len(before.subjects) :]] == ["engine-restarted"], after.summaries
+    for happening in night.happenings:
+        assert happening.earliest <= seconds(before.only(happening.kind)["start"]) <= happening.latest

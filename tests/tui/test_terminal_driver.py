@@ -90,7 +90,7 @@ def test_keys_typed_while_a_shell_opens_all_reach_it(terminal: TerminalProgram) 
     terminal.send(b"blackbox-exporter")
     assert terminal.when(lambda data: "/blackbox-exporter" in screen(data))
     terminal.send(b"\r")
-    assert terminal.when(lambda data: "1 of" in screen(data))
+    assert terminal.when(lambda data: "1 of" in screen(data) and "x shell" in screen(data))
     # WHEN a shell is opened and its first line typed before it is there
     offset = terminal.written
     terminal.send(b"x")
