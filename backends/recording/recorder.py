@@ -23,6 +23,7 @@ from backends.recording.writer import RecordingWriter
 from backends.state.alarms import RULES, Alarm, Alarms, Rule, advance
 from backends.state.fold.draft import FIELDS
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
+from backends.state.waiting import wait_until
 from backends.traffic.flow import Traffic
 
 #: What a cluster must watch while it is recorded.
@@ -93,29 +94,17 @@ class ClusterRecorder:
     async def run(self) -> None:
         """Records until cancelled. Raises ``RecordingError`` if the file is locked or cannot be used."""
         loop = asyncio.get_running_loop()
-        await self._wait_until(lambda snapshot: snapshot.link.state is LinkState.LIVE and snapshot.engine is not None)
+        await wait_until(self._cluster, lambda: _is_identified(self._cluster.snapshot), None)
         with ThreadPoolExecutor(1, "recorder") as thread:
             try:
                 while True:
                     path = recording_path(self._folder, self._cluster.snapshot)
                     await loop.run_in_executor(thread, self._open, path, partial(self._notify, loop))
                     self._on_start(path)
-                    with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(_LISTING_TIMEOUT):
-                            await self._wait_until(_is_listed)
+                    await wait_until(self._cluster, lambda: _is_listed(self._cluster.snapshot), _LISTING_TIMEOUT)
                     await self._record(path, thread)
             finally:
                 await asyncio.shield(loop.run_in_executor(thread, self._close, self._batch))
-
-    async def _wait_until(self, condition: Callable[[Snapshot], bool]) -> None:
-        changed = asyncio.Event()
-        unsubscribe = self._cluster.subscribe(lambda _: changed.set())
-        try:
-            while not condition(self._cluster.snapshot):
-                changed.clear()
-                await changed.wait()
-        finally:
-            unsubscribe()
 
     async def _record(self, path: Path, thread: ThreadPoolExecutor) -> None:
         """Returns when the cluster belongs in another file."""
@@ -219,6 +208,10 @@ class ClusterRecorder:
             with contextlib.suppress(RecordingError):
                 self._writer.close()
             self._writer = None
+
+
+def _is_identified(snapshot: Snapshot) -> bool:
+    return snapshot.link.state is LinkState.LIVE and snapshot.engine is not None
 
 
 def _is_listed(snapshot: Snapshot) -> bool:

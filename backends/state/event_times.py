@@ -15,6 +15,8 @@ from backends.state.describe import base_action
 
 #: Seconds by which two managers' clocks may differ without being significant.
 _CLOCK_TOLERANCE = 0.2
+#: Most seconds between the creation of the networks ``host`` and ``bridge`` when an engine starts for the first time.
+FIRST_START = 5.0
 
 
 def fix_removal_times(events: Sequence[Event]) -> list[Event]:

@@ -153,12 +153,12 @@ def _from_services(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
     ]
     takeovers += [min(node_updates)] if node_updates else []  # a new leader rewrites all nodes too
     # The event of a real update names new replicas and images, even if nothing else.
-    bare = {
-        (event.id, round(event.at) + second)
-        for event in past.events["service"]
-        if event.action == "update" and not {"replicas.new", "image.new"} & event.attributes.keys()
-        for second in (-1, 0, 1)
-    } - {(id, round(step.at) + second) for id, step in _from_events(past) for second in (-1, 0, 1)}
+    is_bare: dict[tuple[str, int], bool] = {}
+    for event in past.events["service"]:
+        is_plain = event.action == "update" and not any(name.endswith(".new") for name in event.attributes)
+        for second in (-1, 0, 1):
+            key = event.id, round(event.at) + second
+            is_bare[key] = is_plain and is_bare.get(key, True)
     new_tasks = {(task.service_id, round(task.created or 0.0)) for task in past.tasks.values()}
     for service in past.snapshot.services.values():
         yield from _status_steps(past, service, "service")
@@ -166,7 +166,7 @@ def _from_services(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
         at = past.swarm_time(service.update.started if service.update else service.updated)
         if not changes or at is None:
             continue
-        if service.update is None and (service.id, round(at)) in bare and _labels(changes) & {"replicas", "image"}:
+        if service.update is None and is_bare.get((service.id, round(at))) and _labels(changes) & {"replicas", "image"}:
             continue
         has_new_task = any((service.id, round(at) + second) in new_tasks for second in (0, 1))
         if service.update or has_new_task or not any(abs(at - takeover) < _TAKEOVER for takeover in takeovers):

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from backends.model import EventSource, Key, Kind, LinkState
+from backends.state.event_times import FIRST_START
 from backends.timeline.host_logs import HostLog, HostReport
 from backends.timeline.incident import HistoryGap
 from backends.timeline.past import ENGINE_LOG, EVENTS, KERNEL_LOG, RECORDING, TASK_HISTORY, Past
@@ -15,8 +16,6 @@ from backends.timeline.sources import NodeSources, Unread
 
 #: An engine keeps 256 events of both scopes together. It hides a few from clients with an older API version.
 _FULL_BUFFER = 250
-#: Seconds that an engine's first start may take between creating its networks ``host`` and ``bridge``.
-_FIRST_START = 10.0
 _RECORD = "`dnet-tui record` keeps a complete history."
 _GROUPS = "Add your user to the group adm or systemd-journal there, or set ssh_sudo."
 
@@ -31,7 +30,7 @@ def events_start(past: Past, node_id: str) -> tuple[float, str]:
     if oldest is not None and len(node.events) >= _FULL_BUFFER:
         return past.local_time(oldest, node_id), "the engine keeps only its last 256 events"
     if node.engine_start is not None:
-        is_first = node.first_start is not None and node.engine_start - node.first_start < _FIRST_START
+        is_first = node.first_start is not None and node.engine_start - node.first_start <= FIRST_START
         start = -math.inf if is_first else past.local_time(node.engine_start, node_id)
         return start, "the engine lost its events when it was restarted"
     start = past.now if oldest is None else past.local_time(oldest, node_id)

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from backends.model import Key, Kind, Node, Task
+from backends.state.event_times import FIRST_START
 from backends.state.severity import Severity
 from backends.state.wording import listing, plural
 from backends.timeline.crashes import evidence_of
@@ -283,7 +284,7 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
     sources, node, name = past.read[node_id], past.nodes.get(node_id), past.node_name(node_id)
     joined = (past.swarm_time(node.created) if node is not None else None) or -math.inf
     if sources.first_start is not None:
-        joined = max(joined, past.local_time(sources.first_start, node_id) + TOLERANCE)
+        joined = max(joined, past.local_time(sources.first_start, node_id) + FIRST_START)
     boots = [line.observation for line in past.logged_on(Topic.BOOT, node_id)]
     if (host := past.host(node_id)) is not None and host.boot is not None:
         at = past.local_time(host.boot, node_id)

@@ -8,7 +8,7 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, TypeVar, cast
 
 import msgspec
 
@@ -16,6 +16,7 @@ from backends.api import Capability, Engine
 from backends.change.run.journal import Journal
 from backends.errors import BackendError, NotFound, TimedOut
 from backends.model import Container, ContainerDetail, Event, Kind, LinkState, Network, Snapshot, Task
+from backends.state.waiting import wait_until
 from backends.timeline.folding import fold_timeline
 from backends.timeline.host_logs import HostReport, log_command, parse_report
 from backends.timeline.incident import Timeline
@@ -190,34 +191,27 @@ class _NodeReader:
 
     async def _wait_for_link(self, node_id: str) -> Unread | None:
         """Returns why a node's engine cannot be read, once its connection has succeeded, failed or needs the user."""
-        changed = asyncio.Event()
-        unsubscribe: Any = None
-        try:
-            while node_id != (snapshot := self._cluster.snapshot).node_id:
-                link, nodes = snapshot.links.get(node_id), self._cluster.nodes
-                if link is not None and link.state is LinkState.LIVE:
-                    break
-                status = nodes.access_status(node_id) if nodes is not None else None
-                relay = status.relay if status is not None else None
-                if status is not None and status.obstacle is not None and relay is None:
-                    return Unread(f"not reached: {status.obstacle.reason}", status.obstacle.fix)
-                if status is not None and status.link is not None and status.link.phase == "asking":
-                    return Unread("not reached: the login is waiting for your answer")
-                if link is None:
-                    return Unread("not reached: SSH is off" if nodes is None else "not connected")
-                is_starting = link.state is LinkState.CONNECTING or (relay is not None and relay.phase == "starting")
-                if not is_starting or not self._logs or _is_down(snapshot, node_id):
-                    problem = link.problem.rstrip(".") or (
-                        "it is down" if _is_down(snapshot, node_id) else "still connecting"
-                    )
-                    return Unread(f"not reached: {problem}", link.hint)
-                unsubscribe = unsubscribe or self._cluster.subscribe(lambda _: changed.set())
-                changed.clear()
-                await changed.wait()
-        finally:
-            if unsubscribe is not None:
-                unsubscribe()
-        return None
+        await wait_until(self._cluster, lambda: not self._link_problem(node_id)[1], None)
+        return self._link_problem(node_id)[0]
+
+    def _link_problem(self, node_id: str) -> tuple[Unread | None, bool]:
+        """Returns why a node's engine cannot be read now, and whether that is worth waiting for."""
+        snapshot, nodes = self._cluster.snapshot, self._cluster.nodes
+        link = snapshot.links.get(node_id)
+        if node_id == snapshot.node_id or (link is not None and link.state is LinkState.LIVE):
+            return None, False
+        status = nodes.access_status(node_id) if nodes is not None else None
+        relay = status.relay if status is not None else None
+        if status is not None and status.obstacle is not None and relay is None:
+            return Unread(f"not reached: {status.obstacle.reason}", status.obstacle.fix), False
+        if status is not None and status.link is not None and status.link.phase == "asking":
+            return Unread("not reached: the login is waiting for your answer"), False
+        if link is None:
+            return Unread("not reached: SSH is off" if nodes is None else "not connected"), False
+        is_starting = link.state is LinkState.CONNECTING or (relay is not None and relay.phase == "starting")
+        is_down = _is_down(snapshot, node_id)
+        problem = link.problem.rstrip(".") or ("it is down" if is_down else "still connecting")
+        return Unread(f"not reached: {problem}", link.hint), is_starting and self._logs and not is_down
 
     def _ahead(self, node_id: str) -> float:
         clock = self._cluster.snapshot.clocks.get(node_id)

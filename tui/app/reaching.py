@@ -15,13 +15,13 @@ from backends.cluster_api import Nodes
 from backends.errors import BackendError, Unreachable
 from backends.model import LinkState, Snapshot
 from backends.quoting import command_line
+from backends.state.waiting import wait_until
 from backends.state.wording import listing, plural
 from tui.details.machines.access import blocked_nodes, is_blocked, question_of
 from tui.details.objects import is_connected
 from tui.details.reaching import Choices
 from tui.render import RenderContext
 from tui.screens.reaching import HostKeyList, MissingKey, ReachDialog, WaitingForNodes
-from tui.screens.tasks import wait_until
 from tui.screens.yes_no import YesNo
 from tui.start.swarm_link import journal_problem
 

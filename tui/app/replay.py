@@ -13,6 +13,7 @@ from backends.replay.cluster import ReplayCluster
 from backends.replay.moment import NotRecorded, ReplayedMoment, TimeStep, read_moment, recorded_spans
 from backends.replay.periods import around, resolve_time
 from backends.state.alarms import RULES, Alarms, Rule
+from backends.state.waiting import wait_until
 from tui.actions.inspection import previous_task
 from tui.actions.opening import scope_with
 from tui.actions.replay.refusals import VIEWS_REFUSED
@@ -23,7 +24,6 @@ from tui.details.errors import described_failure
 from tui.frame.session import Session
 from tui.locations import Location
 from tui.logs.last_lines import recorded_lines
-from tui.screens.tasks import wait_until
 from tui.text.ago import date_time, duration
 from tui.text.clean import clean
 

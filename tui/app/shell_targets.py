@@ -10,11 +10,11 @@ from backends.api import ExecRequest
 from backends.errors import BackendError, TimedOut
 from backends.model import Key, Kind
 from backends.state.relations import relations
+from backends.state.waiting import wait_until
 from tui.actions.exec_targets import ExecTarget, exec_targets, tasks_unlisted
 from tui.details.container import container_name
 from tui.details.objects import name_of
 from tui.emulation.shell import ShellTarget
-from tui.screens.tasks import wait_until
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from backends.api import ExecRequest
 from backends.errors import BackendError
 from backends.model import Key, LinkState
-from tui.screens.tasks import wait_until
+from backends.state.waiting import wait_until
 
 if TYPE_CHECKING:
     from backends.change.run.one_off import OneOff

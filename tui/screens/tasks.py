@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
-
-from backends.cluster_api import Cluster
 
 
 class TaskSlot:
@@ -26,19 +23,3 @@ class TaskSlot:
     def running(self) -> bool:
         """``False`` inside the task itself, so that it can draw its result as final."""
         return self._task is not None and not self._task.done() and self._task is not asyncio.current_task()
-
-
-async def wait_until(cluster: Cluster, condition: Callable[[], bool], timeout: float | None) -> bool:
-    """Waits until a change of the cluster makes ``condition`` true. Returns ``False`` after ``timeout`` seconds."""
-    updated = asyncio.Event()
-    unsubscribe = cluster.subscribe(lambda _: updated.set())
-    try:
-        async with asyncio.timeout(timeout):
-            while not condition():
-                updated.clear()
-                await updated.wait()
-    except TimeoutError:
-        return False
-    finally:
-        unsubscribe()
-    return True

@@ -66,6 +66,7 @@ from backends.redaction import redacted_text
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope
+from backends.state.waiting import wait_until
 from backends.state.wording import listing
 
 ProgressCallback = Callable[[str], None]
@@ -562,17 +563,12 @@ class Changer:
 
     async def wait_until_available(self) -> None:
         """Returns once the cluster is connected and has quorum."""
-        updated = asyncio.Event()
-        unsubscribe = self.cluster.subscribe(lambda _: updated.set())
-        try:
-            while True:
-                updated.clear()
-                snapshot = self.cluster.snapshot
-                if snapshot.link.state is LinkState.LIVE and not snapshot.manager_problem:
-                    return
-                await updated.wait()
-        finally:
-            unsubscribe()
+
+        def is_available() -> bool:
+            snapshot = self.cluster.snapshot
+            return snapshot.link.state is LinkState.LIVE and not snapshot.manager_problem
+
+        await wait_until(self.cluster, is_available, None)
 
     def record_unsent(self, prepared: Prepared, ending: ChangeStatus) -> None:
         """Logs a docker command that was not sent, in dnet-tui's log of cluster changes. Raises ``OSError``.

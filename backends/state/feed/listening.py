@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from backends.api import Engine
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import Changes, Event, EventSource, Kind, Network
-from backends.state.event_times import fix_removal_times
+from backends.state.event_times import FIRST_START, fix_removal_times
 from backends.state.feed.clock import YIELD_DELAY, Clock, WakeableTimer
 from backends.state.feed.engine_status import PREFETCH_AGE, EngineStatus
 from backends.state.feed.schedule import QuerySchedule
@@ -43,8 +43,6 @@ NO_EVENTS = "No events: the engine's event stream does not open; lists are polle
 _ENGINE_EVENT_LIMIT, _REMEMBERED = 256, 512
 #: Seconds by which the estimate of an engine's clock may be off.
 _CLOCK_ERROR = 1.0
-#: Seconds between the creation of the networks ``host`` and ``bridge`` when an engine starts for the first time.
-_FIRST_START = 5.0
 
 
 class EventListener:
@@ -255,7 +253,7 @@ class EventListener:
         created = {net.name: net.created for net in self._networks.values() if net.node_id == node_id and net.created}
         self._knows_start, (since, opened) = "bridge" in created, self._history
         started = created.get("bridge", 0.0)
-        if since < started <= opened and started - created.get("host", 0.0) > _FIRST_START:
+        if since < started <= opened and started - created.get("host", 0.0) > FIRST_START:
             text = "engine restarted: the earlier events of its containers are lost"
             self._store.apply([Gap(since, started, node_id, text, "restarted")])
 

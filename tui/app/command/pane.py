@@ -258,8 +258,8 @@ class CommandPane(FooterPopup):
 
     async def _search(self, text: str, not_found: str) -> None:
         """Connects to the remaining nodes, and runs a command that names an object which they may have."""
+        from backends.state.waiting import wait_until
         from tui.actions.line.command import parse
-        from tui.screens.tasks import wait_until
 
         ui, line_context = self._ui, self._line_context()
         cluster, node_ids = ui.cluster, unreached_nodes(ui.cluster.snapshot)

@@ -11,6 +11,7 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.swarm.requests import SwarmLeave
 from backends.model import Key, Node
 from backends.quoting import command_line
+from backends.state.waiting import wait_until
 from backends.state.wording import listing
 from tui.actions.changing import LinePreview, name_in_line, preview_line, removal_lines
 from tui.details.objects import name_of
@@ -18,7 +19,6 @@ from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
-from tui.screens.tasks import wait_until
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 

@@ -14,13 +14,13 @@ from backends.errors import BackendError
 from backends.exec_results import AT_ONCE, MAX_OUTPUT, ExecResult, grouped, run_one
 from backends.model import Kind, Node
 from backends.quoting import command_line
+from backends.state.waiting import wait_until
 from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas
 from tui.details.objects import name_of
 from tui.details.outputs import executed_results, output_rows
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
-from tui.screens.tasks import wait_until
 from tui.text.span import BLANK, Line, line
 
 #: Characters that need a shell.

@@ -12,11 +12,12 @@ from msgspec.structs import replace
 
 from backends.errors import BackendError
 from backends.model import Key, Kind, LinkState
+from backends.state.waiting import wait_until
 from backends.timeline.incident import Timeline
 from tui.details.events import newest
 from tui.frame import states
 from tui.screens.protocol import PageUi
-from tui.screens.tasks import TaskSlot, wait_until
+from tui.screens.tasks import TaskSlot
 
 #: Seconds between readings while the cluster changes, and while it does not. A reading runs commands on the nodes.
 MIN_INTERVAL, MAX_INTERVAL = 5.0, 60.0

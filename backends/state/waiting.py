@@ -1,0 +1,29 @@
+"""Waits for a cluster to reach a state."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Protocol
+
+from backends.model import Changes
+
+
+class ChangeSource(Protocol):
+    def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]: ...
+
+
+async def wait_until(cluster: ChangeSource, condition: Callable[[], bool], timeout: float | None) -> bool:
+    """Waits until a change of the cluster makes ``condition`` true. Returns ``False`` after ``timeout`` seconds."""
+    updated = asyncio.Event()
+    unsubscribe = cluster.subscribe(lambda _: updated.set())
+    try:
+        async with asyncio.timeout(timeout):
+            while not condition():
+                updated.clear()
+                await updated.wait()
+    except TimeoutError:
+        return False
+    finally:
+        unsubscribe()
+    return True
