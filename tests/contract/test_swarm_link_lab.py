@@ -98,11 +98,22 @@ def relay_of(cluster: SwarmCluster, name: str) -> Any:
     return cluster.access_status(id_of(cluster.snapshot, name)).relay
 
 
+#: The task of a route that was given up ends at any moment, so a container that is gone is no error.
+_LISTENERS = """\
+ss -Hltnu
+for id; do
+  if pid=$(docker inspect -f '{{.State.Pid}}' "$id") && [ -e "/proc/$pid/ns/net" ]; then
+    nsenter -t "$pid" -n ss -Hltnu && checked=1 || [ ! -e "/proc/$pid/ns/net" ]
+  fi
+done
+[ "$checked" ]
+"""
+
+
 def open_ports(node: LabNode) -> set[str]:
     """The ports that are open in a node's own network, and in those of its relay tasks and helper containers."""
-    pids = [listing(node, f"/containers/{one['Id']}/json")["State"]["Pid"] for one in running_helpers(node)]
-    script = "".join(f"nsenter -t {pid} -n ss -Hltnu;" for pid in (1, *pids))
-    addresses = {line.split()[4] for line in node.run("sh", "-ec", script).splitlines()}
+    helper_ids = [helper["Id"] for helper in running_helpers(node)]
+    addresses = {line.split()[4] for line in node.run("sh", "-ec", _LISTENERS, "sh", *helper_ids).splitlines()}
     # Docker's DNS server listens on the loopback interface of a container.
     return {address.rpartition(":")[2] for address in addresses if not address.startswith("127.0.0.11:")}
 
