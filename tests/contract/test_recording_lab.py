@@ -8,16 +8,19 @@ import random
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
 
-from backends.model import Snapshot
+from backends.model import Changes, Snapshot
 from backends.recording.export import export_period
 from backends.recording.limits import RecordingLimits
 from backends.recording.location import recording_path
 from backends.recording.recorder import RECORDED, RESOLUTION, ClusterRecorder
+from backends.state.fold.fold import FoldResult
+from backends.state.fold.inputs import Input
+from backends.state.store import Store
 from tests.contract.test_swarm_lab import id_of, live, until
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
@@ -73,14 +76,44 @@ def _clean_up(lab: Lab) -> Iterator[None]:
             lab.manager.docker(*line.split())
 
 
+class LiveStates:
+    """Logs a store's states. Some change without a notification, such as a container's text "Up 3 seconds"."""
+
+    def __init__(self, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.states = [(time.time(), store.snapshot)]
+        #: When all listeners had seen a state, and its index.
+        self.notified = [(0.0, 0)]
+        apply, notify = store.apply, store.notify
+
+        def logged_apply(inputs: Sequence[Input]) -> FoldResult:
+            folded = apply(inputs)
+            self.states.append((time.time(), store.snapshot))
+            return folded
+
+        def logged_notify(changes: Changes) -> None:
+            index = len(self.states)
+            self.states.append((time.time(), store.snapshot))
+            notify(changes)
+            self.notified.append((time.time(), index))
+
+        monkeypatch.setattr(store, "apply", logged_apply)
+        monkeypatch.setattr(store, "notify", logged_notify)
+
+    def around(self, at: float) -> list[Snapshot]:
+        """The states up to ``at``, from the last one that the recorder must have stored by then."""
+        first = max(index for when, index in self.notified if when < at - RESOLUTION)
+        return [snapshot for when, snapshot in self.states[first:] if when <= at + 0.01]
+
+
 @pytest.mark.parametrize("is_long", [False, pytest.param(True, marks=slow)])
-async def test_the_replayed_state_equals_what_was_live(lab: Lab, tmp_path: Path, is_long: bool) -> None:
-    moments: list[tuple[float, Snapshot]] = []
+async def test_the_replayed_state_equals_what_was_live(
+    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_long: bool
+) -> None:
     async with opened(lab, interest=RECORDED) as (cluster, _):
         await until(lambda: live(cluster, "worker1", "worker2"), "both workers")
         path = recording_path(tmp_path, cluster.snapshot)
         recorder = asyncio.create_task(ClusterRecorder(cluster, tmp_path, "lab", RecordingLimits()).run())
-        cluster.subscribe(lambda _: moments.append((time.time(), cluster.snapshot)))
+        log = LiveStates(cluster._store, monkeypatch)
 
         def has_log_lines() -> bool:
             with reading(path) as recording:
@@ -92,7 +125,7 @@ async def test_the_replayed_state_equals_what_was_live(lab: Lab, tmp_path: Path,
         try:
             await until(path.exists, "the file")
             await asyncio.to_thread(long_night if is_long else short_night, lab)
-            await until(lambda: has_checks() and has_log_lines() and len(moments) > 50, "the night's traces")
+            await until(lambda: has_checks() and has_log_lines() and len(log.notified) > 50, "the night's traces")
             await until(lambda: live(cluster, "worker1", "worker2"), "both workers")
         finally:
             recorder.cancel()
@@ -107,9 +140,8 @@ async def test_the_replayed_state_equals_what_was_live(lab: Lab, tmp_path: Path,
         for first, last in chance.choices(spans, [last - first for first, last in spans], k=50):
             at = chance.uniform(first, last)
             replayed = recording.state_at(at)
-            earliest = max((when for when, _ in moments if when < at - RESOLUTION), default=0.0)
-            candidates = [snapshot for when, snapshot in moments if earliest <= when <= at + 0.01]
-            assert any(set(differences(replayed, snapshot)) <= _SILENT for snapshot in candidates), at
+            mismatches = [set(differences(replayed, snapshot)) - _SILENT for snapshot in log.around(at)]
+            assert set() in mismatches, at
         assert any(event.node_id == worker for event in recording.events(0, time.time(), 5000))
     # THEN the password is nowhere
     export_period(path, tmp_path / "snapshot", 0, time.time())
