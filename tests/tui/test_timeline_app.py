@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import json
 import time
 from collections.abc import AsyncIterator
@@ -17,7 +18,7 @@ from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.model import Event, EventSource, Key, Kind
 from backends.timeline.incident import Lane, Timeline
-from tests.tui.stage import cluster_of, make_app, screen_text
+from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.details.timeline_world import DEPLOY, HOUR, NIGHT, NOW, REBOOT, WORKER
 from tui.app.app import Appearance
@@ -208,6 +209,27 @@ async def test_the_overview_reports_since_the_last_visit(
         async with asyncio.timeout(60):
             while stored_time() != NOW + HOUR:
                 await pilot.press("down")
+
+
+async def test_the_last_visit_is_known_without_a_quorum(
+    history: ScriptedHistory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def app_in(cluster_id: str, now: float) -> Any:
+        snapshot = live()
+        engine = replace(snapshot.engine, swarm=replace(snapshot.engine.swarm, cluster_id=cluster_id))
+        journal = tmp_path / "journal.jsonl"
+        return make_app(
+            dataclasses.replace(snapshot, engine=engine), view="overview", journal=journal, clock=lambda: now
+        )
+
+    monkeypatch.setattr("tui.screens.pages.overview.RECAP_DELAY", 0.0)
+    async with app_in("swarm", NOW - 7 * HOUR).run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: len(list(tmp_path.glob("visits/*.json"))) == 2)
+
+    # WHEN the manager no longer reports its swarm's ID
+    async with app_in("", NOW).run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(pilot.app, "Since you last looked"))
+    assert history.reads[-1] == (NOW - 7 * HOUR, False)
 
 
 async def test_filtered_events_still_say_what_is_missing() -> None:

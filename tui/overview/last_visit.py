@@ -1,4 +1,4 @@
-"""Stores when this user last looked at a cluster, in one small file per cluster."""
+"""Stores when this user last looked at a cluster, in one small file per swarm and per engine."""
 
 from __future__ import annotations
 
@@ -21,12 +21,11 @@ class _StoredVisit(Value, frozen=True, kw_only=True):
     at: float = 0.0
 
 
-def visit_path(state_folder: Path, snapshot: Snapshot) -> Path | None:
-    """Returns the file of the swarm, or else of the engine; ``None`` if the engine has not reported an ID."""
-    engine = snapshot.engine
-    cluster_id = (engine.swarm.cluster_id or engine.id) if engine is not None else ""
-    name = hashlib.sha256(cluster_id.encode(errors="replace")).hexdigest()[:24]
-    return state_folder / "visits" / f"{name}.json" if cluster_id else None
+def visit_paths(state_folder: Path, snapshot: Snapshot) -> list[Path]:
+    """Returns the files of the swarm and of the engine: without a quorum, a manager does not report the swarm's ID."""
+    ids = () if snapshot.engine is None else (snapshot.engine.swarm.cluster_id, snapshot.engine.id)
+    names = (hashlib.sha256(id.encode(errors="replace")).hexdigest()[:24] for id in ids if id)
+    return [state_folder / "visits" / f"{name}.json" for name in names]
 
 
 def _read(path: Path) -> _StoredVisit | None:

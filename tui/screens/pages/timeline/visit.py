@@ -10,7 +10,7 @@ from typing import Protocol
 from backends.errors import BackendError
 from tui.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
 from tui.frame.input_guard import InputGuard
-from tui.overview.last_visit import last_visit, save_visit, visit_path
+from tui.overview.last_visit import last_visit, save_visit, visit_paths
 from tui.overview.recap import Recap
 from tui.screens.pages.timeline.reader import TimelineUi, readings, until_loaded
 
@@ -31,8 +31,9 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
     """
     session = ui.session
     await until_loaded(ui)
-    path = None if session.demo or session.journal is None else visit_path(session.journal.parent, ui.cluster.snapshot)
-    visited = await asyncio.to_thread(last_visit, path, session.clock()) if path is not None else None
+    paths = [] if session.demo or session.journal is None else visit_paths(session.journal.parent, ui.cluster.snapshot)
+    visits = [await asyncio.to_thread(last_visit, path, session.clock()) for path in paths]
+    visited = max(filter(None, visits), default=None)
     until = session.clock()
     since = until - DEFAULT_SPAN if visited is None else max(visited, until - MAX_SPAN)
     try:
@@ -41,13 +42,14 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
         _log.warning("The incidents since the last visit could not be read: %s", error)
         return
     show(Recap(timelines[-1], since == visited))
-    if path is None:
+    if not paths:
         return
     looked, saved, was_shown = until, None, False
     while True:
         keys, was_shown = ui.input_guard.count, was_shown or is_shown()
         if was_shown and looked != saved:
-            await asyncio.to_thread(save_visit, path, saved := looked, session.clock())
+            for path in paths:
+                await asyncio.to_thread(save_visit, path, saved := looked, session.clock())
         started = session.clock()
         await asyncio.sleep(CHECK_INTERVAL)
         if ui.on_screen and ui.input_guard.count != keys:
