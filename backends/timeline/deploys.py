@@ -42,6 +42,8 @@ class _UpdateStep(NamedTuple):
     """A state of ``UpdateStatus``; ``created``, ``removed`` or ``changed``; or ``replaced`` for a task."""
     changes: tuple[str, ...]
     observation: Observation
+    earliest: float | None = None
+    """Set if the changes are the sum of all updates since then, which were not recorded."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -52,6 +54,7 @@ class PastUpdate:
     state: str
     rollback_at: float | None = None
     is_manual_rollback: bool = False
+    started_earlier: bool = False
     changes: dict[str, None] = field(default_factory=dict)
     failures: list[Failure] = field(default_factory=list)
     evidence: list[Observation] = field(default_factory=list)
@@ -131,8 +134,11 @@ def _from_recording(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
             time = (
                 past.swarm_time(service.update.started if service.update and is_new_update else service.updated) or at
             )
-            seen = Observation(at=time, source=RECORDING, text=f"{service.name}: {', '.join(changes)}")
-            yield service.id, _UpdateStep(time, "changed", tuple(changes), seen)
+            gaps = ((end, start) for (_, end), (start, _) in pairwise(past.sources.recorded.spans))
+            earliest = next((end for end, start in gaps if time < start <= at), None)
+            text = f"{service.name}: {', '.join(changes)}{'' if earliest is None else ', while nothing was recorded'}"
+            seen = Observation(at=time, source=RECORDING, text=text)
+            yield service.id, _UpdateStep(time, "changed", tuple(changes), seen, earliest)
 
 
 def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
@@ -181,7 +187,7 @@ def _labels(changes: Iterable[str]) -> set[str]:
 def _fold(past: Past, service_id: str, steps: Sequence[_UpdateStep]) -> list[PastUpdate]:
     updates: list[PastUpdate] = []
     for step in steps:
-        if step.state == "replaced":
+        if step.state == "replaced" or step.earliest is not None:
             continue
         update = updates[-1] if updates else None
         if update is None or not _continues(update, step):
@@ -198,6 +204,9 @@ def _fold(past: Past, service_id: str, steps: Sequence[_UpdateStep]) -> list[Pas
     for step in steps:
         if step.state == "replaced":
             _add_replacement(updates, service_id, step)
+    for step in steps:
+        if step.earliest is not None:
+            _add_unrecorded(updates, service_id, step, step.earliest)
     service = past.snapshot.services.get(service_id)
     for update in updates:
         is_current = update is updates[-1] and service and service.update and service.update.state == update.state
@@ -251,6 +260,19 @@ def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateSt
     updates.insert(len(earlier), update)
 
 
+def _add_unrecorded(updates: list[PastUpdate], service_id: str, step: _UpdateStep, earliest: float) -> None:
+    """Adds what differs after a gap in the recording, unless another source knows the updates that changed it."""
+    earlier = [update for update in updates if update.start <= step.at + _SAME_STEP]
+    known = _labels(change for update in earlier if update.start >= earliest for change in update.changes)
+    if changes := [change for change in step.changes if not _labels([change]) & known]:
+        if not earlier or earlier[-1].start < step.at - _SAME_STEP or earlier[-1].changes:
+            earlier.append(PastUpdate(service_id=service_id, start=step.at, end=step.at, state="changed"))
+            updates.insert(len(earlier) - 1, earlier[-1])
+        update = earlier[-1]
+        update.changes, update.started_earlier = dict.fromkeys(changes), True
+        update.evidence.append(step.observation)
+
+
 def claim_failed_updates(updates: Iterable[PastUpdate], failures: Iterable[Failure]) -> list[Failure]:
     """Gives each update that Swarm paused or rolled back the failures of its new tasks. Returns the other failures."""
     failed: dict[str, list[PastUpdate]] = defaultdict(list)
@@ -294,14 +316,15 @@ def update_incident(past: Past, update: PastUpdate) -> Incident:
         title = f"{name} {'is being' if is_ongoing else 'was'} updated"
     reasons = reasons_of(update.failures)
     failed = "a new task" if len(update.failures) == 1 else "new tasks"
+    # A new leader may have rewritten the service since.
+    may_be_rewrite = update.state == "changed" and all(seen.source == "service" for seen in update.evidence)
     return Incident(
         id=f"update/{update.service_id}/{update.start:.1f}",
         kind=IncidentKind.ROLLBACK if update.is_rollback else IncidentKind.DEPLOY,
         severity="err" if update.failures else severity,
         start=update.start,
         end=None if is_ongoing else update.end,
-        # A new leader may have rewritten the service since.
-        started_earlier=update.state == "changed" and all(seen.source == "service" for seen in update.evidence),
+        started_earlier=update.started_earlier or may_be_rewrite,
         title=title,
         is_creation=update.state == "created",
         cause=f"{failed} failed{f' ({reasons})' if reasons else ''}" if update.failures else "",

@@ -156,6 +156,9 @@ def _log_problem(log: HostLog) -> tuple[str, str]:
         return "your user may not read it", _GROUPS
     if log.origin == "none":
         return "it is neither in the systemd journal nor in /var/log", ""
+    if log.level:
+        reason = f"the engine's log level is {log.level}, so it logs no starts, shutdowns or elections"
+        return reason, "Set log-level to info in daemon.json or in dockerd's options."
     if log.truncated:
         return "it has too many messages; only the newest were read", "Choose a shorter period."
     if log.start is None:

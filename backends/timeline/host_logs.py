@@ -5,6 +5,7 @@ Each line of the output starts with a keyword::
     dnet-tui-logs 1
     boot 1767130000                 the last boot, in seconds since the epoch
     host worker-1 +0100             the host name and the time zone
+    option log-level=warn           a setting of the engine that decides its log level
     log engine journal              starts a log, ``engine`` or ``kernel``; from ``journal``, ``file``, ``denied``
                                     or ``none``
     first 1767000000.000000 ...     the log's oldest line
@@ -17,6 +18,8 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime, timedelta, timezone
+
+from msgspec.structs import replace
 
 from backends.errors import BadResponse
 from backends.model import Value
@@ -46,12 +49,14 @@ BEGIN { print "complete" }
 }
 END { flush() }
 """
-#: Arguments: the start and end of the period, its age in minutes, ``sudo -n`` or nothing, the directory of log files,
-#: the two filters, and ``_THIN``. Containers that log to the journal use another transport than the engine itself.
+#: In dockerd's command line or in daemon.json: a log level above ``info``, and debug mode, which overrides it.
+_LEVEL_OPTIONS = '(log-level"?| -l)[=: ]*"?(warn|error|fatal|panic)| -D | --debug(=true)? |"debug" *: *true'
+#: Arguments: the start and end of the period, its age in minutes, ``sudo -n`` or nothing, the root directory, the two
+#: filters, ``_THIN`` and ``_LEVEL_OPTIONS``. Containers that log to the journal use another transport than the engine.
 #: A syslog file without a recent line may be one that nothing writes any more.
 _SCRIPT = f"""
 export LC_ALL=C PATH="$PATH:/usr/bin:/bin";
-since=$1 until=$2 minutes=$3 sudo=$4 logs=$5 thin=$8;
+since=$1 until=$2 minutes=$3 sudo=$4 logs=$5/var/log config=$5/etc/docker/daemon.json thin=$8;
 echo {MARKER}; sed -n "s/^btime/boot/p" /proc/stat; echo host "$(uname -n)" "$(date +%z)";
 journal() {{ $as journalctl --system -q --no-pager -a -o short-unix "$@" 2>/dev/null | grep -a "^[0-9]"; }};
 show() {{
@@ -91,6 +96,10 @@ read_log() {{
     fi;
   fi;
 }};
+pid=$(cat "$5/var/run/docker.pid" 2>/dev/null);
+options=$(cat "/proc/${{pid:-0}}/cmdline" 2>/dev/null | tr -c " -~" " ");
+case $options in *--config-file*) config=${{options#*--config-file?}}; config=${{config%% *}};; esac;
+{{ echo "$options"; [ ! -e "$config" ] || show "$config"; }} | tr -c " -~" " " | grep -ioE "$9" | sed "s/^/option /";
 for as in "" "$sudo"; do start=$(journal | head -n 1 | cut -d " " -f 1); [ -z "$start" ] || break; done;
 read_log engine "$6" 190000 " (docker.)?dockerd[^a-z]" "docker.log daemon.log syslog messages"
   _TRANSPORT=stdout SYSLOG_IDENTIFIER=dockerd SYSLOG_IDENTIFIER=docker.dockerd;
@@ -122,6 +131,8 @@ class HostLog(Value, frozen=True, kw_only=True):
     start: float | None = None
     """The time from which ``lines`` is complete; ``None`` if unknown."""
     truncated: bool = False
+    level: str = ""
+    """The engine's present log level, if it is above ``info``."""
     lines: tuple[HostLine, ...] = ()
 
 
@@ -131,11 +142,11 @@ class HostReport(Value, frozen=True, kw_only=True):
     kernel: HostLog = HostLog()
 
 
-def log_command(since: float, until: float, now: float, *, sudo: bool, directory: str = "/var/log") -> str:
+def log_command(since: float, until: float, now: float, *, sudo: bool, root: str = "") -> str:
     """Returns the command for a period, by the node's clock. It uses ``sudo`` only for what the user cannot read."""
     script, thin = (" ".join(text.split()) for text in (_SCRIPT, _THIN))
     period = max(0, int(since)), int(until) + 1, int(max(0, now - since) / 60) + 2
-    options = "sudo -n" if sudo else "", directory, ENGINE_FILTER, KERNEL_FILTER, thin
+    options = "sudo -n" if sudo else "", root, ENGINE_FILTER, KERNEL_FILTER, thin, _LEVEL_OPTIONS
     return command_line("sh -c", script, "dnet-tui-logs", *period, *options)
 
 
@@ -160,7 +171,15 @@ def parse_report(output: bytes, now: float) -> HostReport:
     engine, kernel = (
         _log(name, sections.get(name, ["none"]), host, datetime.fromtimestamp(now, zone)) for name in _PROGRAMS
     )
+    if level := _raised_level(rows):
+        engine = replace(engine, start=None, level=level)
     return HostReport(boot=boot, engine=engine, kernel=kernel)
+
+
+def _raised_level(rows: list[str]) -> str:
+    options = " ".join(row.lower() for row in rows if row.startswith("option "))
+    level = re.search("warn|error|fatal|panic", options)
+    return level[0] if level and " -d " not in options and "debug" not in options else ""
 
 
 def _log(name: str, rows: list[str], host: str, now: datetime) -> HostLog:

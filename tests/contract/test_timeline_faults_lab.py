@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from backends.state.event_times import FIRST_START
 from tests.contract.test_timeline_lab import Report, seconds, timeline
 from tests.lab import lab as labs
 from tests.lab.engine_api import TIMEOUT, wait_for
@@ -167,6 +168,20 @@ def test_the_log_of_a_stopped_engine_is_read_over_ssh(swarm: Lab) -> None:
     lost = report.only("node-lost")
     assert (lost["title"], lost["cause"], lost["end"]) == ("worker is down", "its engine was told to shut down", None)
     assert report.gaps_of("worker").keys() == {"engine", "kernel log"}
+
+
+def test_a_log_level_above_info_is_a_gap() -> None:
+    nodes = (NodeSpec("one", role="manager", engine_options=("--log-level=warn",)),)
+    with labs.borrowed(LabSpec(f"quiet-{os.getpid()}", nodes, sample=False)) as lab:
+        publish_log(lab.manager)
+        time.sleep(FIRST_START + 1)  # so that the restart is not taken for the first start
+        started = time.time()
+        lab.manager.restart_engine()
+
+        report = since_then(lab, started)
+
+    assert report.subjects == [("engine-restarted", "one")]
+    assert "log level is warn" in report.gaps_of("one")["engine log"]
 
 
 @pytest.mark.skipif(not (_JOURNALD.exists() and shutil.which("journalctl")), reason="needs systemd's journald")

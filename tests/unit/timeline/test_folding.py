@@ -382,6 +382,35 @@ def test_a_recording_closes_the_gap_of_an_overflowed_buffer() -> None:
     assert gaps(recorded=Recorded(spans=[(2000, 3000), (7000, NOW)])) == [(1000, 2000), (3000, 7000)]
 
 
+def test_updates_in_a_gap_of_the_recording_are_not_taken_for_one() -> None:
+    # GIVEN a service that was scaled from 1 to 3 and then to 5 between two recorded periods, and to 6 within the second
+    five, six = (replace(DB, replicas=count, version=count, updated=at) for count, at in ((5, 5000), (6, 8000)))
+    recorded = Recorded(spans=[(2000, 3000), (7000, NOW)], services=[(2000, DB), (7000, five), (8000.1, six)])
+    events = (
+        event(at, "service", "update", "db", replicas_old=old, replicas_new=new)
+        for at, old, new in ((4000, "1", "3"), (5000.01, "3", "5"))
+    )
+
+    def scalings(**fields: Any) -> list[tuple[float, bool, tuple[str, ...]]]:
+        incidents = fold(services=(six,), recorded=recorded, **fields).incidents
+        return [(round(each.start), each.started_earlier, each.effects) for each in incidents]
+
+    last = (8000, False, ("replicas 5 → 6",))
+    assert scalings() == [(5000, True, ("replicas 1 → 5",)), last]
+    assert scalings(manager=node(*events)) == [
+        (4000, False, ("replicas 1 → 3",)),
+        (5000, False, ("replicas 3 → 5",)),
+        last,
+    ]
+
+
+def test_a_log_level_above_info_is_a_gap() -> None:
+    [gap] = fold(worker=node(host=replace(node().host, engine=HostLog(origin="file", level="warn")))).gaps
+
+    assert (gap.start, gap.end, gap.source) == (1000, NOW, "engine log")
+    assert "log level is warn" in gap.reason
+
+
 def test_secrets_in_errors_are_redacted_and_evidence_is_limited() -> None:
     error = "cannot reach postgres://app:hunter2@db/shop"
     tasks = [task(f"t{number}", 2000 + number, "rejected", 2001 + number, error=error) for number in range(500)]

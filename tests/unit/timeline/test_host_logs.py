@@ -19,7 +19,7 @@ from backends.wire import rfc3339
 
 NOW = float(int(time.time()))
 HOST = os.uname().nodename
-_TOOLS = ("sh", "sed", "uname", "date", "grep", "awk", "tail", "head", "cut", "ls", "find", "cat", "gzip")
+_TOOLS = ("sh", "sed", "uname", "date", "grep", "awk", "tail", "head", "cut", "ls", "find", "cat", "gzip", "tr")
 
 
 @pytest.fixture(params=["system", "busybox"])
@@ -33,17 +33,17 @@ def tools(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
             pytest.skip(f"needs {request.param}")
         (directory / name).symlink_to(program)
     (directory / "journalctl").symlink_to(shutil.which("true") or "")
-    (tmp_path / "log").mkdir()
+    (tmp_path / "var/log").mkdir(parents=True)
     return directory
 
 
 def read(tools: Path, files: dict[str, list[str]]) -> HostReport:
     """Reads the last 12 hours from ``files``, which are oldest first."""
     for age, (name, lines) in enumerate(reversed(files.items())):
-        path, data = tools.parent / "log" / name, "".join(f"{line}\n" for line in lines).encode()
+        path, data = tools.parent / "var/log" / name, "".join(f"{line}\n" for line in lines).encode()
         path.write_bytes(gzip.compress(data) if name.endswith(".gz") else data)
         os.utime(path, (NOW - age, NOW - age))
-    command = log_command(NOW - 43_200, NOW, NOW, sudo=False, directory=str(tools.parent / "log"))
+    command = log_command(NOW - 43_200, NOW, NOW, sudo=False, root=str(tools.parent))
     done = subprocess.run([tools / "sh", "-c", command], env={"PATH": str(tools), "TZ": "XXX-2"}, capture_output=True)
     assert len(done.stdout) < 256 * 1024
     return parse_report(done.stdout, NOW)
@@ -94,6 +94,34 @@ def test_a_missing_log_is_not_an_empty_one(tools: Path) -> None:
     report = read(tools, {"syslog": [syslog(NOW - 50, "cron[1]", "hello")]})
 
     assert (report.engine.start, report.kernel.start) == (None, None)
+
+
+@pytest.mark.parametrize(
+    ("options", "config", "level"),
+    [
+        ("", '{"log-level":"warn"}', "warn"),
+        ("", '{\r\n\t"log-level":\r\n\t\t"ERROR",\r\n\t"debug": false\r\n}', "error"),
+        ("--log-level=warning", "{}", "warn"),
+        ("-l fatal", "{}", "fatal"),
+        ("--config-file /nonexistent --icc", '{"log-level": "warn"}', ""),
+        ("--config-file=CONFIG --icc", '{"log-level": "warn"}', "warn"),
+        ("-D", '{"log-level": "warn"}', ""),
+        ("--log-level warn", '{"debug": true}', ""),
+        ("", '{"log-level": "info", "labels": ["warn"]}', ""),
+    ],
+)
+def test_a_log_level_above_info_makes_the_log_incomplete(tools: Path, options: str, config: str, level: str) -> None:
+    config_path, pid_path = tools.parent / "etc/docker/daemon.json", tools.parent / "var/run/docker.pid"
+    argv = ["sh", "-c", "echo; read line", *options.replace("CONFIG", str(config_path)).split()]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as dockerd:
+        dockerd.stdout.readline()
+        for path, text in ((config_path, config), (pid_path, str(dockerd.pid))):
+            path.parent.mkdir(parents=True)
+            path.write_text(text)
+
+        log = read(tools, {"docker.log": [crash(NOW - 60)]}).engine
+
+    assert (log.level, log.start, len(log.lines)) == (level, None if level else NOW - 60, 1)
 
 
 def test_a_night_long_crash_loop_is_thinned_but_counted(tools: Path) -> None:
