@@ -36,6 +36,9 @@ class RecordedHistory(Protocol):
     ) -> Sequence[tuple[float, str, Node | Service | Task | Container | None]]:
         """Returns (time, ID, object) for the objects at ``since`` and each later change. ``None`` means removed."""
 
+    def manager_problems(self, since: float, until: float) -> Sequence[tuple[float, str]]:
+        """Returns (time, ``Snapshot.manager_problem``) at ``since`` and for each later change."""
+
     def history(self, name: str, at: float) -> Sequence[Load]:
         """Returns what ``Cluster.history`` would have returned at ``at``, in the recording's resolution."""
 

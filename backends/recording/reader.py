@@ -135,7 +135,13 @@ class RecordingReader:
     def versions(
         self, kind: Kind, since: float, until: float
     ) -> Sequence[tuple[float, str, Node | Service | Task | Container | None]]:
-        stream, first = FIELDS[kind], milliseconds(since)
+        return self._versions(FIELDS[kind], values.MAPPINGS[FIELDS[kind]][1], since, until)
+
+    def manager_problems(self, since: float, until: float) -> Sequence[tuple[float, str]]:
+        return [(at, problem or "") for at, _, problem in self._versions("manager_problem", str, since, until)]
+
+    def _versions(self, stream: str, kind: Any, since: float, until: float) -> list[tuple[float, str, Any]]:
+        first = milliseconds(since)
         current: dict[bytes, bytes] = {}
         changes, size = Chunk(), 0
         with self._database.transaction():
@@ -146,7 +152,7 @@ class RecordingReader:
                     size += len(value) + 200
                     if size > _MAX_RESULT:
                         raise RecordingError("That period has too many changes.", hint="Try a shorter period.")
-            objects = iter(decode_all(values.MAPPINGS[stream][1], filter(None, changes.values)))
+            objects = iter(decode_all(kind, filter(None, changes.values)))
             ids = decode_all(str, changes.keys)
         return [
             (since if time == first else time / 1000, id, next(objects) if value else None)

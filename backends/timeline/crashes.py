@@ -19,6 +19,7 @@ _LOOP_FAILURES, _LOOP_PAUSE = 3, 900.0
 #: Seconds within which like failures of a service are one incident.
 _TOGETHER = 60.0
 _DISK_PAUSE, _SHORTEST_PAUSE = 1800.0, 20.0
+_WANTED = ("ready", "running")
 
 
 def split_loops(past: Past, failures: Iterable[Failure]) -> tuple[list[list[Failure]], list[Failure]]:
@@ -89,6 +90,7 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
     pause = max(_SHORTEST_PAUSE, 3 * interval, 2 * service.restart.delay if service else 0.0)
     known_from = counted_from(past, first.subject, {failure.node_id for failure in run}, first.at)
     is_cut = known_from > max(past.since, first.at - pause)
+    is_partial = is_cut or any(failure.follows_uncounted for failure in loop)
     is_failing_now = past.now - last.at < pause and _still_fails(past, last)
     is_ongoing = last is not loop[-1] or bool(last.restarts) or is_failing_now
     exits = "exited" if all(failure.is_clean_exit for failure in run) else "failed"
@@ -105,7 +107,7 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
         title=f"{first.name} {'is' if is_ongoing else 'was'} {state}",
         cause=reasons_of(run),
         effects=(
-            f"{exits} {'at least ' * is_cut}{times(count)}{' in this period' * (first is not loop[0])}",
+            f"{exits} {'at least ' * is_partial}{times(count)}{' in this period' * (first is not loop[0])}",
             *restarts,
         ),
         count=count,
@@ -122,8 +124,9 @@ def _still_fails(past: Past, last: Failure) -> bool:
     service = past.snapshot.services.get(last.subject.id)
     if service is None or service.replicas == 0 or (past.swarm_time(service.updated) or 0.0) > last.at:
         return False
-    tasks = past.tasks_of[service.id]
-    return any(not task.is_over and (task.created or math.inf) > last.at - _TOGETHER for task in tasks)
+    # A task that is rejected while it waits for the restart delay is over, but Swarm has yet to replace it.
+    wanted = (task for task in past.tasks_of[service.id] if not task.is_over or task.desired_state in _WANTED)
+    return any((task.created or math.inf) > last.at - _TOGETHER for task in wanted)
 
 
 def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incident]:

@@ -16,6 +16,8 @@ from backends.timeline.past import TOLERANCE, Past
 
 #: Seconds after its restart delay within which a task usually runs.
 _USUAL_START = 5.0
+#: Seconds within which Swarm creates the next task, even during an election.
+_REPLACEMENT = 60.0
 
 
 class Downtime(NamedTuple):
@@ -34,7 +36,7 @@ class _Uptime(NamedTuple):
     is_start_exact: bool
     is_end_exact: bool
     is_removed: bool
-    """True if it ended because its service was scaled down or removed."""
+    """True if it ended because its service was scaled down or removed, or if the tasks after it were removed."""
 
 
 def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[PastUpdate]) -> dict[str, list[Downtime]]:
@@ -116,15 +118,27 @@ def _running(past: Past, task: Task, start: float | None, gone_by: float) -> _Up
     """``gone_by`` is a time by which the task's node had failed. The node reports the task's end only later."""
     if task.state in BEFORE_RUNNING or task.created is None:
         return None
-    if task.is_over and (not task.container_id or task.error.startswith("starting container failed")):
+    # When its node is removed, a task loses its status, with the container's ID.
+    has_no_container = not task.container_id and task.state != "orphaned"
+    if task.is_over and (has_no_container or task.error.startswith("starting container failed")):
         return None
     is_start_exact = start is not None
     if start is None:
         container = past.snapshot.containers.get(task.container_id)
         start = max(task.created, past.local_time((container and container.created) or 0.0, task.node_id))
     end = past.ended(task) if task.is_over else math.inf
-    is_end_exact, is_removed = end <= gone_by and end == task.since, "remove" in (task.state, task.desired_state)
+    is_end_exact = end <= gone_by and end == task.since and task.state != "orphaned"
+    is_removed = "remove" in (task.state, task.desired_state) or _has_lost_successor(past, task)
     return _Uptime(start, min(end, gone_by), is_start_exact, is_end_exact, is_removed)
+
+
+def _has_lost_successor(past: Past, task: Task) -> bool:
+    """Swarm replaces a task at once, unless it gives up. Tasks in between may have gone with a removed node."""
+    policy, successor = past.services[task.service_id].restart, past.successors.get(task.id)
+    is_replaced = task.state == "shutdown" or (policy.condition == "any" and not policy.max_attempts)
+    if successor is None or not (task.slot and task.is_over and is_replaced):
+        return False
+    return (successor.created or 0.0) > past.ended(task) + _REPLACEMENT
 
 
 def _between(runs: Sequence[_Uptime], should_run: bool) -> Iterator[Downtime]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -58,6 +59,8 @@ class Failure:
     health_output: str = ""
     count: int = 1
     """Includes the failures before it whose log lines were left out."""
+    follows_uncounted: bool = False
+    """True if such failures are not counted, since it is unknown how many of them were in the period."""
     restarts: int = 0
     """The restart count of a standalone container that the engine is still restarting."""
     evidence: list[Observation] = field(default_factory=list)
@@ -84,6 +87,7 @@ def find_failures(past: Past) -> list[Failure]:
     collector.add_task_errors()
     collector.add_exits()
     collector.add_containers()
+    collector.count_thinned()
     collector.add_health()
     collector.add_oom_kills()
     return sorted(collector.failures, key=lambda failure: failure.at)
@@ -117,6 +121,8 @@ class _FailureCollector:
         for event in past.events["container"]:
             if event.action in ("kill", "stop") and event.attributes.get("signal") not in _RELOAD_SIGNALS:
                 self._signals[event.id].append(event.at)
+        self._logged: dict[tuple[Key, str], list[tuple[Logged, Failure]]] = defaultdict(list)
+        """The failures in the engines' logs, by subject and node."""
         self._kills_on: dict[tuple[str, int], list[Failure]] = defaultdict(list)
         """The failures that may be OOM kills, by node and second."""
 
@@ -147,14 +153,8 @@ class _FailureCollector:
 
     def add_task_errors(self) -> None:
         past = self._past
-        known: dict[tuple[str, str], list[float]] = defaultdict(list)
-        for failure in self.failures:
-            known[failure.subject.id, failure.node_id].append(failure.at)
-        previous: dict[tuple[str, str], float] = {}
         for line in past.logged[Topic.TASK_ERROR]:
             service_id, task_id = line.fields.get("service.id", ""), line.fields.get("task.id", "")
-            place = service_id, line.node_id
-            before, previous[place] = previous.get(place, line.at), line.at
             task = past.tasks.get(task_id)
             if _CANCELLED in line.fields.get("error", ""):
                 continue
@@ -166,13 +166,25 @@ class _FailureCollector:
                 failure.task, self._of_task[task_id] = task, failure
             failure = self._of_task[task_id]
             failure.evidence.append(line.observation)
-            if line.similar > 1:
-                counted = sum(before + 0.5 < at < line.at - 0.5 for at in known[place])
-                failure.count = max(1, line.similar - counted)
+            self._logged[failure.subject, line.node_id].append((line, failure))
+
+    def count_thinned(self) -> None:
+        """Counts the failures whose log lines were left out, and that no other source has."""
+        known: dict[tuple[Key, str], list[float]] = defaultdict(list)
+        for failure in sorted(self.failures, key=lambda failure: failure.at):
+            known[failure.subject, failure.node_id].append(failure.at)
+        for place, logged in self._logged.items():
+            before, times = -math.inf, known[place]
+            for line, failure in logged:
+                if line.similar > 1 and any(before < edge < line.at for edge in (self._past.since, self._past.until)):
+                    failure.follows_uncounted = True
+                elif line.similar > 1:
+                    counted = bisect_left(times, min(line.at, failure.at)) - bisect_right(times, before)
+                    failure.count = max(1, line.similar - max(0, counted))
+                before = max(line.at, failure.at)
 
     def add_exits(self) -> None:
         past = self._past
-        thinned = {(failure.subject.id, failure.node_id) for failure in self.failures if failure.count > 1}
         oom_kills: dict[str, float] = {}
         for event in past.events["container"]:
             if event.action == "oom":
@@ -183,9 +195,8 @@ class _FailureCollector:
             failure = self._of_task.get(task_id)
             if failure is None:
                 was_stopped = self._was_signalled(event.id, event.at)
-                is_counted = (event.attributes.get("com.docker.swarm.service.id"), event.node_id) in thinned
                 is_routine = was_stopped or self._was_shut_down(task_id, code) or self._is_interactive(event.id)
-                if is_counted or (is_routine and event.at - oom_kills.get(event.id, 0.0) > _OOM_DELAY):
+                if is_routine and event.at - oom_kills.get(event.id, 0.0) > _OOM_DELAY:
                     continue
                 failure = self._new_of_container(event.id, event.at, event.node_id)
                 failure.exit_code = code
@@ -218,8 +229,9 @@ class _FailureCollector:
             failure = self._near(container_id, line.at, TOLERANCE)
             if failure is None:
                 failure = self._new_of_container(container_id, line.at, line.node_id)
-                failure.exit_code, failure.count = int(code), line.similar
+                failure.exit_code = int(code)
             failure.evidence.append(line.observation)
+            self._logged[failure.subject, line.node_id].append((line, failure))
 
     def add_containers(self) -> None:
         for node_id, node in self._past.read.items():

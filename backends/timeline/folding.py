@@ -102,8 +102,14 @@ def _with_downtimes(
             incident = candidates[index]
             is_planned = incident.kind in (IncidentKind.NODE_DRAINED, IncidentKind.TASKS_MOVED)
             last = incident.start + _STOPPING if is_planned else math.inf if incident.end is None else incident.end
-            if period.start <= last + TOLERANCE and incident.kind is not IncidentKind.CRASH_LOOP:
+            if period.start > last + TOLERANCE:
+                continue
+            # Between the failures of a loop, only some of the many short downtimes are known.
+            is_throughout = period.start <= incident.start + TOLERANCE and period.end >= last
+            if incident.kind is not IncidentKind.CRASH_LOOP or is_throughout:
                 caused[incident.id][service_id].append(period)
+            elif period.end - period.start > _STOPPING and min(period.end, last) < math.inf:
+                caused[incident.id][service_id].append(period._replace(is_exact=False))
     for incident in incidents:
         effects = []
         for service_id, periods in caused.get(incident.id, {}).items():

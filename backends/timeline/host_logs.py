@@ -29,13 +29,14 @@ from backends.wire import rfc3339
 
 MARKER = "dnet-tui-logs 1"
 
-#: After 20 similar lines, keeps only the first and the last of about every ten minutes. Shortens long lines
-#: between words and fields: a secret that is cut off from its name would not be redacted.
+#: After 20 similar lines, keeps only the first and the last of about every ten minutes, or of every minute if the
+#: period is ``recent``. Shortens long lines between words and fields: a secret that is cut off from its name would not
+#: be redacted.
 _THIN = """
 function flush(k) { for (k in held) print "line", skipped[k], held[k]; split("", held); split("", skipped) }
 BEGIN { print "complete" }
 {
-  period = substr($0, 1, $0 ~ /^time=/ ? 21 : $0 ~ /^[0-9]+-/ ? 15 : $0 ~ /^[0-9]/ ? 7 : 11);
+  period = substr($0, 1, recent + ($0 ~ /^time=/ ? 21 : $0 ~ /^[0-9]+-/ ? 15 : $0 ~ /^[0-9]/ ? 7 : 11));
   if (period != current) { flush(); split("", started); current = period }
   key = match($0, wanted) ? substr($0, RSTART, RLENGTH) : "";
   if (match($0, /(service.id|container)"?[=:]"?[a-z0-9]+|,task=[^,]*/)) key = key substr($0, RSTART, RLENGTH);
@@ -64,7 +65,7 @@ show() {{
   case $1 in *.gz) $reader "$1" | gzip -dc;; *.xz) $reader "$1" | xz -dc;; *.zst) $reader "$1" | zstd -dc;;
   *.bz2) $reader "$1" | bzip2 -dc;; *) $reader "$1";; esac 2>/dev/null;
 }};
-keep() {{ grep -aE "$wanted" | awk -v wanted="$wanted" "$thin" | tail -c "$bytes"; }};
+keep() {{ grep -aE "$wanted" | awk -v wanted="$wanted" -v recent=$((minutes < 35)) "$thin" | tail -c "$bytes"; }};
 from_files() {{
   for name in $names; do
     files=$(ls -dtrL "$logs/$name" "$logs/$name"[.-][0-9]* 2>/dev/null); [ "$files" ] || continue;

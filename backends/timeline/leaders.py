@@ -5,11 +5,13 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from itertools import pairwise
+from typing import NamedTuple
 
 from backends.model import Key, Kind
+from backends.state.manager_problems import NO_LEADER, plain_error
 from backends.timeline.incident import Incident, IncidentKind, Observation
 from backends.timeline.log_messages import Topic
-from backends.timeline.past import RECORDING, Logged, Past, runs, seconds_text
+from backends.timeline.past import RECORDING, TOLERANCE, Logged, Past, runs, seconds_text
 
 #: Seconds that an ordinary election may take. Raft's timeout is random, between 10 and 20 s by default.
 _ELECTION = 25.0
@@ -21,8 +23,19 @@ _NOTICED = 120.0
 _Sign = tuple[float, str, str, Observation]
 
 
+class LeaderChange(NamedTuple):
+    at: float
+    new: str
+    old: str
+    """Node IDs; empty if unknown."""
+    loss: Observation | None
+    """The last report by another manager that it had lost the old leader."""
+    evidence: tuple[Observation, ...]
+
+
 def leader_incidents(past: Past) -> list[Incident]:
-    return [*_leader_changes(past), *_quorum_losses(past), *_isolations(past)]
+    changes = (_change_incident(past, change) for change in leader_changes(past))
+    return [*changes, *_quorum_losses(past), *_recorded_losses(past), *_isolations(past)]
 
 
 def _managers(past: Past, at: float) -> list[str]:
@@ -62,7 +75,7 @@ def _logged_elections(past: Past) -> Iterator[_Sign]:
             yield line.at, node_ids.get(new, ""), node_ids.get(old, ""), line.observation
 
 
-def _leader_changes(past: Past) -> Iterator[Incident]:
+def leader_changes(past: Past) -> Iterator[LeaderChange]:
     signs = list(_logged_elections(past))
     signs += [(seen.at, "", "", seen) for seen in dispatcher_starts(past)]
     for event in past.events["node"]:
@@ -84,17 +97,29 @@ def _leader_changes(past: Past) -> Iterator[Incident]:
         if new and (old, new) == last_change:  # a manager that was cut off has learnt of it
             continue
         last_change = old, new
-        title = f"{past.node_name(new)} became the leader" if new else "the managers elected a leader"
-        yield Incident(
-            id=f"leader/{int(at)}",
-            kind=IncidentKind.LEADER_CHANGED,
-            severity="warn",
-            start=at,
-            end=at,
-            title=f"{title}, after {past.node_name(old)}" if old else title,
-            lanes=tuple(Key(Kind.NODE, id) for id in filter(None, (new, old))),
-            evidence=tuple(sign[3] for sign in run),
-        )
+        yield LeaderChange(at, new, old, _last_loss(past, old, at), tuple(sign[3] for sign in run))
+
+
+def _last_loss(past: Past, leader: str, elected: float) -> Observation | None:
+    """Returns the last line in which another manager lost ``leader``, if no other election has followed it."""
+    losses = past.logged[Topic.LEADER_LOST]
+    loss = next((line for line in reversed(losses) if line.at <= elected and line.node_id != leader), None)
+    election = None if loss is None else _next_election(past, loss)
+    return loss.observation if loss and election and election.at >= elected - TOLERANCE else None
+
+
+def _change_incident(past: Past, change: LeaderChange) -> Incident:
+    title = f"{past.node_name(change.new)} became the leader" if change.new else "the managers elected a leader"
+    return Incident(
+        id=f"leader/{int(change.at)}",
+        kind=IncidentKind.LEADER_CHANGED,
+        severity="warn",
+        start=change.at,
+        end=change.at,
+        title=f"{title}, after {past.node_name(change.old)}" if change.old else title,
+        lanes=tuple(Key(Kind.NODE, id) for id in filter(None, (change.new, change.old))),
+        evidence=change.evidence,
+    )
 
 
 def _next_election(past: Past, loss: Logged) -> Logged | None:
@@ -118,17 +143,42 @@ def _isolations(past: Past) -> Iterator[Incident]:
                 severity="err",
                 start=loss.at,
                 end=rejoin.at,
-                title=f"{past.node_name(loss.node_id)} had no leader for {seconds_text(rejoin.at - loss.at)}",
+                title=f"{past.node_name(loss.node_id)} had no leader for at least {seconds_text(rejoin.at - loss.at)}",
                 cause="it did not reach the other managers",
                 lanes=(Key(Kind.NODE, loss.node_id),),
                 evidence=(loss.observation, election.observation, rejoin.observation),
             )
 
 
+def _no_leader_error(past: Past) -> str:
+    """Returns the connected engine's error if it has no leader now."""
+    error = past.snapshot.engine.swarm.error if past.snapshot.engine is not None and past.sources.live else ""
+    return error if plain_error(error) == NO_LEADER else ""
+
+
+def _recorded_losses(past: Past) -> Iterator[Incident]:
+    """Yields the long periods without a leader of which only the recording knows."""
+    losses = past.logged[Topic.LEADER_LOST]
+    for start, end, node_id in past.sources.recorded.leaderless:
+        is_logged = any(start - _ELECTION <= loss.at <= end for loss in losses)
+        is_ongoing = _no_leader_error(past) and end > past.now - _ELECTION
+        if end - start > _ELECTION and not is_logged and not is_ongoing:
+            name = past.node_name(node_id)
+            yield Incident(
+                id=f"quorum/{int(start)}",
+                kind=IncidentKind.QUORUM_LOST,
+                severity="err",
+                start=start,
+                end=end,
+                title=f"{name} had no leader for about {seconds_text(end - start)}",
+                lanes=(Key(Kind.NODE, node_id),),
+                evidence=(Observation(at=start, source=RECORDING, node=name, text=NO_LEADER),),
+            )
+
+
 def _quorum_losses(past: Past) -> Iterator[Incident]:
-    engine = past.snapshot.engine
-    error = engine.swarm.error if engine is not None and past.sources.live else ""
-    is_lost_now = "does not have a leader" in error
+    error = _no_leader_error(past)
+    is_lost_now = bool(error)
     periods: dict[float, list[Logged]] = {}
     for loss in past.logged[Topic.LEADER_LOST]:
         election = _next_election(past, loss)
@@ -144,7 +194,7 @@ def _quorum_losses(past: Past) -> Iterator[Incident]:
         title = (
             f"{subject} has no leader"
             if end == math.inf
-            else f"{subject} had no leader for {seconds_text(end - first.at)}"
+            else f"{subject} had no leader for at least {seconds_text(end - first.at)}"
         )
         yield Incident(
             id=f"quorum/{int(first.at)}",

@@ -15,6 +15,7 @@ from backends.timeline.crashes import evidence_of
 from backends.timeline.failures import Failure
 from backends.timeline.gaps import events_start
 from backends.timeline.incident import Incident, IncidentKind, Observation
+from backends.timeline.leaders import LeaderChange, leader_changes
 from backends.timeline.log_messages import Topic
 from backends.timeline.past import RECORDING, TASK_HISTORY, TOLERANCE, Past, runs, seconds_text
 
@@ -29,6 +30,8 @@ _FOUND_DEAD = 255
 #: Seconds by which SwarmKit varies the heartbeat period.
 _HEARTBEAT_JITTER = 0.5
 _ABSENCES = (IncidentKind.NODE_LOST, IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED)
+
+_SIGNS_OF_LIFE = (Topic.ELECTED, Topic.LEADER_LOST, Topic.ENGINE_STOPPING, Topic.HEARTBEAT_FAILED, Topic.TASK_ERROR)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -78,6 +81,8 @@ def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list
         _add_heartbeats(past, node_id, of_node, excused)
         for episode in of_node:
             _add_detection_delay(past, episode)
+    for election in leader_changes(past):
+        _add_lost_leadership(past, election, by_node.get(election.old, ()), changes.get(election.old, ()))
     return [episode for of_node in by_node.values() for episode in of_node]
 
 
@@ -123,6 +128,7 @@ def _from_states(past: Past, node_id: str, changes: Sequence[_Change]) -> list[E
             if current is not None and (value == begins or value in ends):
                 current.evidence.append(observation)
             if current is not None and value in ends:
+                current.notes += ["it was then removed from the swarm"] if value == "removed" else []
                 current.end, current = at, None
         if current is not None and not still_holds:
             current.end = current.start  # the end is unknown
@@ -399,17 +405,44 @@ def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: 
         episode.evidence += [line.observation for line in run]
 
 
+def _heartbeat(past: Past) -> float:
+    return past.snapshot.swarm.heartbeat if past.snapshot.swarm is not None else 5.0
+
+
 def _add_detection_delay(past: Past, episode: Episode) -> None:
     """Swarm marks a node as down three heartbeat periods after its last heartbeat, so it has missed at least two."""
     if episode.down is None or episode.started_earlier:
         return
-    period = past.snapshot.swarm.heartbeat if past.snapshot.swarm is not None else 5.0
-    (noticed, end), delay = episode.down, max(0.0, 2 * (period - _HEARTBEAT_JITTER))
+    (noticed, end), delay = episode.down, max(0.0, 2 * (_heartbeat(past) - _HEARTBEAT_JITTER))
     episode.down = noticed - delay, end
     if noticed - delay < episode.start:
         episode.start = noticed - delay
-        text = f"Swarm marks a node as down {delay:g} to {3 * (period + _HEARTBEAT_JITTER):g} s after it fails"
+        text = f"Swarm marks a node as down no sooner than {delay:g} s after it fails"
         episode.evidence.append(Observation(at=episode.start, source="timeline", text=text))
+
+
+def _add_lost_leadership(
+    past: Past, election: LeaderChange, episodes: Sequence[Episode], changes: Sequence[_Change]
+) -> None:
+    """Dates a leader's outage from when the other managers lost it, unless it has shown any sign of life since.
+
+    Its successor waits six heartbeat periods for it. If it is back by then, it is never marked as down.
+    """
+    lost = election.loss or election.evidence[0]
+    deadline = election.at + 6 * (_heartbeat(past) + _HEARTBEAT_JITTER) + TOLERANCE
+    alive = [at for at, value, _ in changes if value in ("ready", "registered")]
+    alive += [line.at for topic in _SIGNS_OF_LIFE for line in past.logged_on(topic, election.old)]
+    for episode in episodes:
+        is_absence = episode.kind in _ABSENCES and (episode.down or episode.restarted) and not episode.started_earlier
+        if (
+            is_absence
+            and lost.at < episode.start <= deadline
+            and not any(lost.at < at <= episode.start for at in alive)
+        ):
+            end = episode.down[1] if episode.down else episode.end or episode.start
+            episode.start, episode.down = lost.at, (lost.at, end)
+            episode.evidence.append(lost)
+            return
 
 
 def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> list[Failure]:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby, pairwise
 
 from msgspec.structs import replace
 
 from backends.model import Event, Kind, Node, Service, Task
 from backends.recording.api import RecordedHistory
+from backends.state.manager_problems import NO_LEADER
 from backends.timeline.sources import Recorded
 
 #: Limits: events, changes of tasks and services, logs of failed tasks, and the lines of one.
@@ -17,6 +19,7 @@ _FIRST_SLICE = 1800.0
 
 #: The most killed tasks whose events are looked up, and the seconds around each that are searched.
 _MAX_KILLS, _OOM_WINDOW = 50, 10.0
+_MAX_LEADERLESS = 20
 
 _Version = tuple[float, str, object]
 
@@ -41,8 +44,23 @@ def read_recorded(recording: RecordedHistory, since: float, until: float) -> Rec
         services=[(at, service) for at, _, service in versions[Kind.SERVICE] if isinstance(service, Service)],
         tasks=tasks,
         running=[task for _, _, task in versions[Kind.TASK] if isinstance(task, Task) and task.state == "running"],
+        leaderless=_leaderless(recording, spans, since, until),
         last_lines={id: (recording.last_lines(id) or ())[-_LOG_LINES:] for id in failed},
     )
+
+
+def _leaderless(
+    recording: RecordedHistory, spans: Sequence[tuple[float, float]], since: float, until: float
+) -> list[tuple[float, float, str]]:
+    """Returns the newest periods in which the manager had no leader. It may say so only once, between timeouts."""
+    periods = []
+    changes = [*recording.manager_problems(since, until), (until, "")]
+    for has_problem, group in groupby(pairwise(changes), lambda pair: bool(pair[0][1])):
+        steps = list(group)
+        if has_problem and any(problem == NO_LEADER for (_, problem), _ in steps):
+            start, end = steps[0][0][0], steps[-1][1][0]
+            periods += [(max(start, first), min(end, last)) for first, last in spans if first < end and start < last]
+    return [(start, end, recording.state_at(start).node_id) for start, end in periods[-_MAX_LEADERLESS:]]
 
 
 def _oom_events(recording: RecordedHistory, tasks: Sequence[Task], before: float) -> Iterator[Event]:
@@ -83,5 +101,7 @@ def _last_versions(versions: Sequence[_Version]) -> list[Task]:
         if isinstance(task, Task):
             tasks[id] = task
         elif id in tasks:
-            tasks[id] = replace(tasks[id], state="remove", since=at)
+            # One that Swarm had given up went with its node. Any other was scaled down, or its service removed.
+            state = "orphaned" if tasks[id].desired_state == "shutdown" else "remove"
+            tasks[id] = replace(tasks[id], state=state, since=at)
     return list(tasks.values())

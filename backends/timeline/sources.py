@@ -65,6 +65,8 @@ class Recorded:
     """The version in which each has ended, or else its last one."""
     running: Sequence[Task] = ()
     """The versions of tasks while they ran, which tell when they started."""
+    leaderless: Sequence[tuple[float, float, str]] = ()
+    """The periods in which the recorder's manager had no leader, with its node ID."""
     last_lines: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The end of failed tasks' logs, by task ID."""
 

@@ -252,4 +252,7 @@ def test_a_new_leader_and_a_lost_quorum(swarm: Lab) -> None:
     change = next(each for each in after.incidents if each["kind"] == "leader-changed")
     assert change["title"].endswith("became the leader, after one")
     assert started <= seconds(change["start"]) <= elected
-    assert {name for kind, name in after.subjects if kind in ("node-lost", "engine-restarted")} == {"one", "three"}
+    outages = [each for each in after.incidents if each["kind"] in ("node-lost", "engine-restarted")]
+    assert {each["objects"][0]["name"] for each in outages} == {"one", "three"}
+    assert outages[0]["objects"][0]["name"] == "one"
+    assert started <= seconds(outages[0]["start"]) <= seconds(change["start"])

@@ -71,6 +71,10 @@ class DemoRecording:
         """The demo's engines still have this history."""
         return ()
 
+    def manager_problems(self, since: float, until: float) -> Sequence[tuple[float, str]]:
+        """The demo's night has no loss of the quorum."""
+        return ()
+
     def history(self, name: str, at: float) -> Sequence[Load]:
         world = self._world(at)
         for host in _up(world):

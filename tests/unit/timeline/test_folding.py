@@ -263,7 +263,7 @@ def test_thinned_log_lines_count_the_failures_that_the_history_has_too_only_once
 
     (loop,) = fold(*(failed(f"t{at}", at - 10, at, 1) for at in (2080, 2090, 2100)), worker=worker).incidents
 
-    assert (loop.count, loop.effects) == (11, ("failed 11 times",))
+    assert (loop.count, loop.effects) == (11, ("failed 11 times", "db is still down"))
 
 
 def test_routine_things_are_no_incidents() -> None:
@@ -354,9 +354,12 @@ def test_one_managers_log_does_not_prove_a_lost_quorum() -> None:
 
     assert (
         fold(nodes=nodes, manager=manager, worker=Unread("no key")).incidents[0].title
-        == "manager had no leader for 100 s"
+        == "manager had no leader for at least 100 s"
     )
-    assert fold(nodes=nodes, manager=manager).incidents[0].summary == "the swarm had no leader for 100 s: quorum lost"
+    assert (
+        fold(nodes=nodes, manager=manager).incidents[0].summary
+        == "the swarm had no leader for at least 100 s: quorum lost"
+    )
 
 
 def test_a_stopped_container_is_an_incident_only_if_it_failed() -> None:
@@ -488,6 +491,72 @@ def test_a_leader_that_was_cut_off_is_one_change_and_one_outage() -> None:
     won = {2010: 'msg="raft.node: b lost leader a at term 4"', 2013: 'msg="raft.node: b elected leader b at term 5"'}
 
     assert summaries(fold(nodes=nodes, manager=node(engine=cut_off), worker=node(engine=won))) == [
-        (2000, "manager had no leader for 41 s: it did not reach the other managers"),
+        (2000, "manager had no leader for at least 41 s: it did not reach the other managers"),
         (2013, "worker became the leader, after manager"),
     ]
+
+
+def test_thinned_lines_are_not_counted_across_the_start_of_the_period() -> None:
+    text = 'msg="fatal task error" error="task: non-zero exit (1)" service.id=db task.id=t{}'
+    counts = {800: 1, 1100: 60, 1105: 1, 1200: 19}
+    lines = tuple(HostLine(at=at, count=count, text=text.format(at)) for at, count in counts.items())
+    labels = {"com_docker_swarm_service_id": "db", "exitCode": "1"}
+    exits = (
+        replace(event(at, "container", "die", f"c{at}", com_docker_swarm_task_id=f"t{at}", **labels), node_id="w")
+        for at in (1095, 1195, 1200)
+    )
+
+    (loop,) = fold(
+        worker=node(*exits, host=HostReport(engine=HostLog(origin="file", start=0.0, lines=lines)))
+    ).incidents
+
+    assert (loop.start, loop.effects) == (1095, ("failed at least 22 times in this period",))
+
+
+def test_a_crash_loop_names_the_downtime_that_outlasts_it() -> None:
+    tasks = [failed(f"t{number}", 2000 + 10 * number, 2009 + 10 * number, 8) for number in range(3)]
+
+    assert fold(*tasks).incidents[0].effects == ("failed 3 times", "db is still down")
+    gave_up = replace(DB, restart=RestartPolicy(max_attempts=2))
+    [loop] = fold(*tasks, task("fixed", 2629, "running", 2629), services=(gave_up,)).incidents
+    assert loop.effects[1:] == ("db was down for at least 10 min",)
+    assert fold(*tasks, task("next", 2029, "running", 2034)).incidents[0].effects == ("failed 3 times",)
+
+
+def test_a_loop_goes_on_while_swarm_waits_to_replace_a_rejected_task() -> None:
+    rejected = [task(f"t{n}", NOW - 16 + 5 * n, "rejected", NOW - 16 + 5 * n, error="No such image") for n in range(4)]
+
+    assert fold(*rejected).incidents[0].title == "db was failing to start"
+    assert fold(*rejected[:3], replace(rejected[3], desired_state="ready")).incidents[0].end is None
+
+
+@pytest.mark.parametrize(
+    ("own_log", "expected"),
+    [
+        ({2040: 'msg="Starting up"'}, (2000, "the engine of worker restarted; it was down for at least 40 s")),
+        ({2200: 'msg="Starting up"'}, (2200, "the engine of worker restarted")),
+        (
+            {2020: 'msg="raft.node: b elected leader a at term 5"', 2040: 'msg="Starting up"'},
+            (2040, "the engine of worker restarted"),
+        ),
+    ],
+)
+def test_a_leaders_outage_begins_when_the_others_lost_it(own_log: dict[float, str], expected: tuple) -> None:
+    nodes = MANAGER, replace(WORKER, role="manager"), replace(WORKER, id="x", role="manager")
+    won = {2000: 'msg="raft.node: a lost leader b at term 4"', 2015: 'msg="raft.node: a elected leader a at term 5"'}
+    worker = node(engine=own_log | {2300: 'msg="raft.node: b elected leader a at term 5"'})
+
+    assert expected in summaries(fold(nodes=nodes, manager=node(engine=won), worker=worker))
+
+
+def test_a_removed_node_is_not_said_to_have_returned() -> None:
+    events = event(2000, "node", "update", "w", state_new="down"), event(2100, "node", "remove", "w", name="worker")
+
+    assert summaries(fold(nodes=(MANAGER,), manager=node(*events)))[0][1].endswith("it was then removed from the swarm")
+
+
+@pytest.mark.parametrize("orphan", [[], [task("b", 2000, "orphaned", 5100, container_id="", node_id="gone")]])
+def test_the_tasks_of_a_removed_node_leave_no_downtime(orphan: list[Task]) -> None:
+    tasks = failed("a", 1, 2000, 1), *orphan, task("c", 5000, "running", 5001)
+
+    assert summaries(fold(*tasks))[0] == (2000, "db failed on worker: exit 1")

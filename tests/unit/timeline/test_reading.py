@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import time
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -13,11 +14,12 @@ from msgspec.structs import replace
 
 from backends.api import Interest
 from backends.engine.client import SdkEngine
-from backends.model import Event, Kind, Service, Snapshot, Task
+from backends.model import EngineInfo, Event, Kind, Node, Service, Snapshot, SwarmMembership, Task
 from backends.recording.reader import open_recording
 from backends.recording.writer import RecordingWriter
 from backends.replay.cluster import ReplayCluster
 from backends.replay.moment import read_moment
+from backends.state.manager_problems import NO_LEADER, NO_RESPONSE
 from backends.timeline import recorded
 from backends.timeline.incident import Timeline
 from backends.timeline.reading import read_timeline
@@ -97,3 +99,43 @@ def test_an_oom_kill_is_found_behind_more_events_than_are_loaded(
         events = recorded.read_recorded(recording, start - 10, time.time()).events
 
     assert [each.action for each in events] == ["oom", *["exec_die"] * 20]
+
+
+async def test_a_recording_shows_a_lost_quorum_and_the_downtime_on_a_removed_node(tmp_path: Path) -> None:
+    start = time.time() - 1000
+    engine = EngineInfo(name="m1", swarm=SwarmMembership(node_id="m", state="active", control_available=True))
+    manager, worker = (Node(id=id, hostname=f"{id}1", state="ready") for id in "mw")
+    old = Task(id="old", service_id="db", node_id="w", slot=1, container_id="c", created=start, since=start)
+    old = replace(old, state="running", desired_state="running")
+    new = replace(old, id="new", node_id="m", created=start + 300, since=start + 330)
+    first = Snapshot(
+        engine=engine,
+        nodes={"m": manager, "w": worker},
+        services={"db": Service(id="db", name="db", replicas=1)},
+        tasks={"old": old},
+    )
+    down = {"m": manager, "w": replace(worker, state="down")}
+    given_up = replace(old, desired_state="shutdown")
+    removal = Event(time=start + 399, scope="swarm", type="node", action="remove", id="w", name="w1")
+    changes = {
+        0: {},
+        100: {"manager_problem": NO_RESPONSE},
+        120: {"manager_problem": NO_LEADER},
+        130: {"manager_problem": "context deadline exceeded"},
+        160: {},
+        200: {"manager_problem": NO_LEADER},  # an ordinary election
+        210: {},
+        300: {"nodes": down, "tasks": {"old": given_up, "new": replace(new, state="pending")}},
+        330: {"nodes": down, "tasks": {"old": given_up, "new": new}},
+        400: {"nodes": {"m": manager}, "tasks": {"new": new}},
+    }
+    with RecordingWriter(tmp_path / "recording", "test") as writer:
+        for seconds, fields in changes.items():
+            writer.write(start + seconds, dataclasses.replace(first, **fields), [removal] if seconds == 400 else [])
+    recording = open_recording(tmp_path / "recording")
+
+    async with contextlib.aclosing(ReplayCluster(recording, read_moment(recording, start + 1, (), ()))) as replay:
+        no_leader, lost = (await read(replay, recording=recording)).incidents
+
+    assert (no_leader.kind, no_leader.title) == ("quorum-lost", "m1 had no leader for about 60 s")
+    assert lost.effects[-1] == "db was down for at least 39 s"
