@@ -426,10 +426,12 @@ def _add_lost_leadership(
 ) -> None:
     """Dates a leader's outage from when the other managers lost it, unless it has shown any sign of life since.
 
-    Its successor waits six heartbeat periods for it. If it is back by then, it is never marked as down.
+    Its successor waits six heartbeat periods for it. If it is back by then, or there is no leader by then, it is never
+    marked as down. Beyond that time, only its own log proves that it was silent.
     """
     lost = election.loss or election.evidence[0]
-    deadline = election.at + 6 * (_heartbeat(past) + _HEARTBEAT_JITTER) + TOLERANCE
+    timeout = 6 * (_heartbeat(past) + _HEARTBEAT_JITTER) + TOLERANCE
+    deadline = math.inf if past.log_start(election.old) <= lost.at else election.at + timeout
     alive = [at for at, value, _ in changes if value in ("ready", "registered")]
     alive += [line.at for topic in _SIGNS_OF_LIFE for line in past.logged_on(topic, election.old)]
     for episode in episodes:

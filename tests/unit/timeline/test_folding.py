@@ -534,7 +534,7 @@ def test_a_loop_goes_on_while_swarm_waits_to_replace_a_rejected_task() -> None:
     ("own_log", "expected"),
     [
         ({2040: 'msg="Starting up"'}, (2000, "the engine of worker restarted; it was down for at least 40 s")),
-        ({2200: 'msg="Starting up"'}, (2200, "the engine of worker restarted")),
+        ({2200: 'msg="Starting up"'}, (2000, "the engine of worker restarted; it was down for at least 3 min")),
         (
             {2020: 'msg="raft.node: b elected leader a at term 5"', 2040: 'msg="Starting up"'},
             (2040, "the engine of worker restarted"),
