@@ -11,6 +11,8 @@ from itertools import islice
 from operator import attrgetter
 from types import MappingProxyType
 
+from msgspec import structs
+
 from backends.model import EMPTY, Caches, Changes, Event, Snapshot
 from backends.model.load import NodeLoad
 from backends.state.fold.fold import FoldResult, fold
@@ -120,9 +122,17 @@ class Store:
         self._listeners: list[Callable[[Changes], None]] = []
 
     def apply(self, inputs: Sequence[Input]) -> FoldResult:
-        """Applies updates from the engines to the snapshot and notifies listeners. Duplicate events are skipped."""
+        """Applies updates from the engines to the snapshot and notifies listeners.
+
+        Duplicate events change nothing. But every manager reports the swarm's events, and only the primary engine is
+        queried for the swarm's objects, so the result names what to query even if another manager was first.
+        """
         new = [self._without_duplicates(i) if isinstance(i, EngineEvents) else i for i in inputs]
+        batches = (i for i, kept in zip(inputs, new, strict=True) if kept is not i and isinstance(i, EngineEvents))
+        repeated = [replace(i, events=[e for e in i.events if e.scope == "swarm"]) for i in batches]
         folded = fold(self.snapshot, new)
+        if repeated:
+            folded = structs.replace(folded, dirty=folded.dirty | fold(self.snapshot, repeated).dirty)
         added = self.events.add(folded.events)
         self.snapshot = folded.snapshot
         changes = replace(folded.changes, events=added)

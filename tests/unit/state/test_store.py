@@ -103,3 +103,17 @@ def test_marks_go_into_the_log_untouched() -> None:
     store.apply([EngineEvents([mark])])
     assert list(store.events.tail(1)) == [mark]
     assert store.snapshot is before
+
+
+def test_a_swarm_event_asks_for_a_query_even_if_another_manager_reported_it_first() -> None:
+    def from_manager(node_id: str) -> EngineEvents:
+        update = Event(time=1.0, time_nano=10**9, scope="swarm", type="node", action="update", id="w", node_id=node_id)
+        return EngineEvents([update])
+
+    store = Store()
+    store.apply([from_manager("other")])
+
+    folded = store.apply([from_manager(N)])
+
+    assert {(dirty.kind, dirty.id) for dirty in folded.dirty} == {(Kind.NODE, "w")}
+    assert store.events.total == 1
