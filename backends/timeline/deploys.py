@@ -147,7 +147,7 @@ def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
             changes = past.sources.task_changes.get(new.id)
             if changes is None and old.image != new.image:
                 changes = (f"image {image_change(old.image, new.image)}",)
-            if changes and new.created is not None:
+            if changes and new.created is not None and not past.has_lost_successor(old):
                 seen = past.task_observation(new, f"was created with {', '.join(changes)}", new.created)
                 yield new.service_id, _UpdateStep(new.created, "replaced", changes, seen)
 

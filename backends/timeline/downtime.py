@@ -11,13 +11,11 @@ from backends.model import Service, Task
 from backends.model.container import TASK_LABEL
 from backends.model.task import BEFORE_RUNNING
 from backends.timeline.deploys import PastUpdate
-from backends.timeline.nodes import Episode
+from backends.timeline.nodes import Episode, was_found_dead
 from backends.timeline.past import TOLERANCE, Past
 
 #: Seconds after its restart delay within which a task usually runs.
 _USUAL_START = 5.0
-#: Seconds within which Swarm creates the next task, even during an election.
-_REPLACEMENT = 60.0
 
 
 class Downtime(NamedTuple):
@@ -49,9 +47,13 @@ def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[Pa
             gone_by |= dict.fromkeys((task.id for task in ended), min(known))
     # Scaling down removes the tasks of the dropped replicas from the history, so earlier periods are unknown.
     known_from = defaultdict(float, past.pruned)
+    stops: dict[str, list[float]] = defaultdict(list)
     for update in updates:
-        if any(_is_scale_down(change) for change in update.changes):
+        scale_downs = list(filter(_is_scale_down, update.changes))
+        if scale_downs:
             known_from[update.service_id] = max(known_from[update.service_id], update.start)
+        if update.state == "removed" or any(change.endswith(" 0") for change in scale_downs):
+            stops[update.service_id].append(update.start)
     downtimes, starts = {}, _starts(past)
     for service_id, of_service in past.tasks_of.items():
         service = past.services.get(service_id)
@@ -66,13 +68,22 @@ def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[Pa
                 None, (_running(past, task, starts.get(task.id), gone_by.get(task.id, math.inf)) for task in of_service)
             )
         )
+        failed = [past.ended(task) for task in of_service if task.state in ("failed", "rejected")]
+        if failed and not periods:  # no known task has ever started
+            periods = [_Uptime(min(failed), min(failed), False, False, False)]
         downtimes[service_id] = [
             downtime
-            for downtime in _between(periods, _should_run(past, service, of_service))
+            for downtime in _until_stopped(_between(periods, _should_run(past, service, of_service)), stops[service_id])
             if (past.sources.live and downtime.start >= known_from[service_id])
             or past.recorded_from(min(downtime.end, past.now)) <= downtime.start
         ]
     return downtimes
+
+
+def _until_stopped(downtimes: Iterable[Downtime], stops: Sequence[float]) -> Iterator[Downtime]:
+    """Ends each downtime when its service is scaled to 0 or removed."""
+    for downtime in downtimes:
+        yield downtime._replace(end=min([downtime.end, *(at for at in stops if at >= downtime.start)]))
 
 
 def _is_scale_down(change: str) -> bool:
@@ -127,18 +138,9 @@ def _running(past: Past, task: Task, start: float | None, gone_by: float) -> _Up
         container = past.snapshot.containers.get(task.container_id)
         start = max(task.created, past.local_time((container and container.created) or 0.0, task.node_id))
     end = past.ended(task) if task.is_over else math.inf
-    is_end_exact = end <= gone_by and end == task.since and task.state != "orphaned"
-    is_removed = "remove" in (task.state, task.desired_state) or _has_lost_successor(past, task)
+    is_end_exact = end <= gone_by and end == task.since and task.state != "orphaned" and not was_found_dead(task)
+    is_removed = "remove" in (task.state, task.desired_state) or bool(task.slot and past.has_lost_successor(task))
     return _Uptime(start, min(end, gone_by), is_start_exact, is_end_exact, is_removed)
-
-
-def _has_lost_successor(past: Past, task: Task) -> bool:
-    """Swarm replaces a task at once, unless it gives up. Tasks in between may have gone with a removed node."""
-    policy, successor = past.services[task.service_id].restart, past.successors.get(task.id)
-    is_replaced = task.state == "shutdown" or (policy.condition == "any" and not policy.max_attempts)
-    if successor is None or not (task.slot and task.is_over and is_replaced):
-        return False
-    return (successor.created or 0.0) > past.ended(task) + _REPLACEMENT
 
 
 def _between(runs: Sequence[_Uptime], should_run: bool) -> Iterator[Downtime]:

@@ -32,6 +32,7 @@ _FIRST_EVIDENCE, _LAST_EVIDENCE = 15, 25
 _MAX_TEXT, _MAX_EVIDENCE_TEXT = 300, 1000
 #: Seconds after a drain or a deploy within which its tasks stop.
 _STOPPING = 60.0
+_LONG_DOWNTIME = 60.0
 #: A recording from elsewhere may hold any time. Later ones cannot be formatted.
 _LATEST = 3e10
 
@@ -63,6 +64,7 @@ def fold_timeline(sources: Sources) -> Timeline:
     incidents.sort(key=lambda incident: (incident.start, incident.id))
     downtimes = find_downtimes(past, episodes, updates)
     incidents = [_presentable(incident) for incident in _with_downtimes(past, incidents, downtimes)]
+    incidents.sort(key=lambda incident: (incident.start, incident.id))
     names = {failure.subject: failure.name for failure in failures if failure.subject.kind is Kind.CONTAINER}
     spans = ((max(start, past.since), min(end, past.until)) for start, end in sources.recorded.spans)
     return Timeline(
@@ -87,7 +89,10 @@ def _is_in_period(past: Past, incident: Incident) -> bool:
 def _with_downtimes(
     past: Past, incidents: Sequence[Incident], downtimes: Mapping[str, list[Downtime]]
 ) -> Iterator[Incident]:
-    """Names each downtime as an effect of the last incident of its service that had begun by then."""
+    """Names each downtime as an effect of the last incident of its service that had begun by then.
+
+    A long one that began before the period and before any incident is an incident itself.
+    """
     of_service: dict[str, list[Incident]] = defaultdict(list)
     for incident in incidents:
         for key in incident.lanes:
@@ -97,7 +102,12 @@ def _with_downtimes(
         candidates = of_service[service_id]
         starts = [incident.start for incident in candidates]
         for period in periods:
+            is_long = min(period.end, past.now) - period.start > _LONG_DOWNTIME
+            if period.start > past.until:
+                break
             if (index := bisect_right(starts, period.start + 0.5) - 1) < 0:
+                if is_long and period.start < past.since < period.end:
+                    yield _earlier_downtime(past, service_id, period)
                 continue
             incident = candidates[index]
             is_planned = incident.kind in (IncidentKind.NODE_DRAINED, IncidentKind.TASKS_MOVED)
@@ -108,26 +118,38 @@ def _with_downtimes(
             is_throughout = period.start <= incident.start + TOLERANCE and period.end >= last
             if incident.kind is not IncidentKind.CRASH_LOOP or is_throughout:
                 caused[incident.id][service_id].append(period)
-            elif period.end - period.start > _STOPPING and min(period.end, last) < math.inf:
+            elif is_long or last < period.end == math.inf:
                 caused[incident.id][service_id].append(period._replace(is_exact=False))
     for incident in incidents:
         effects = []
         for service_id, periods in caused.get(incident.id, {}).items():
-            seconds, name = sum(period.end - period.start for period in periods), past.service_name(service_id)
-            at_least = "" if all(period.is_exact for period in periods) else "at least "
-            if seconds >= 1:
-                effects.append(
-                    (
-                        seconds,
-                        f"{name} is still down"
-                        if seconds == math.inf
-                        else f"{name} was down for {at_least}{seconds_text(seconds)}",
-                    )
-                )
+            if (seconds := sum(period.end - period.start for period in periods)) >= 1:
+                effects.append((seconds, _downtime_text(past.service_name(service_id), periods)))
         texts = [text for _, text in sorted(effects, key=lambda effect: -effect[0])]
         if len(texts) > _MAX_DOWNTIMES + 1:
             texts[_MAX_DOWNTIMES:] = [f"{len(texts) - _MAX_DOWNTIMES} more services were down"]
         yield replace(incident, effects=(*incident.effects, *texts)) if texts else incident
+
+
+def _downtime_text(name: str, periods: Sequence[Downtime]) -> str:
+    seconds = sum(period.end - period.start for period in periods)
+    at_least = "" if all(period.is_exact for period in periods) else "at least "
+    return f"{name} is still down" if seconds == math.inf else f"{name} was down for {at_least}{seconds_text(seconds)}"
+
+
+def _earlier_downtime(past: Past, service_id: str, period: Downtime) -> Incident:
+    ended = (task for task in past.tasks_of[service_id] if task.is_over)
+    return Incident(
+        id=f"service-down/{service_id}/{int(period.start)}",
+        kind=IncidentKind.SERVICE_DOWN,
+        severity="warn",
+        start=period.start,
+        end=None if period.end == math.inf else period.end,
+        started_earlier=not period.is_exact,
+        title=_downtime_text(past.service_name(service_id), [period]),
+        lanes=(Key(Kind.SERVICE, service_id),),
+        evidence=tuple(past.task_observation(task) for task in ended if past.ended(task) >= period.start - TOLERANCE),
+    )
 
 
 def _shortened(text: str, limit: int) -> str:
@@ -191,7 +213,7 @@ def _lanes(
             outages[episode.node_id].append(episode.down)
     keys = {key for incident in incidents for key in incident.lanes}
     keys |= {Key(Kind.NODE, id) for id in (*past.sources.nodes, *past.snapshot.nodes)}
-    keys |= {service.key for service in past.snapshot.services.values() if not service.is_one_off}
+    keys |= {service.key for service in past.services.values() if not service.is_one_off}
     names = {
         key: past.service_name(key.id)
         if key.kind is Kind.SERVICE

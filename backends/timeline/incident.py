@@ -25,6 +25,8 @@ class IncidentKind(StrEnum):
     CRASH_LOOP = "crash-loop"
     TASK_FAILED = "task-failed"
     TASK_PENDING = "task-pending"
+    SERVICE_DOWN = "service-down"
+    """A service had no running task, since before the period."""
     CONTAINER_FAILED = "container-failed"
     DEPLOY = "deploy"
     ROLLBACK = "rollback"

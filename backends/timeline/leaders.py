@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import NamedTuple
 
 from backends.model import Key, Kind
@@ -158,19 +158,22 @@ def _no_leader_error(past: Past) -> str:
 
 def _recorded_losses(past: Past) -> Iterator[Incident]:
     """Yields the long periods without a leader of which only the recording knows."""
-    losses = past.logged[Topic.LEADER_LOST]
+    losses, spans = past.logged[Topic.LEADER_LOST], past.sources.recorded.spans
     for start, end, node_id in past.sources.recorded.leaderless:
         is_logged = any(start - _ELECTION <= loss.at <= end for loss in losses)
         is_ongoing = _no_leader_error(past) and end > past.now - _ELECTION
         if end - start > _ELECTION and not is_logged and not is_ongoing:
             name = past.node_name(node_id)
+            edges = past.since, past.until, *chain.from_iterable(spans)
+            length = f"{'at least' if start in edges or end in edges else 'about'} {seconds_text(end - start)}"
+            is_open = not past.sources.live and end == spans[-1][1]
             yield Incident(
                 id=f"quorum/{int(start)}",
                 kind=IncidentKind.QUORUM_LOST,
                 severity="err",
                 start=start,
-                end=end,
-                title=f"{name} had no leader for about {seconds_text(end - start)}",
+                end=None if is_open else end,
+                title=f"{name} has no leader" if is_open else f"{name} had no leader for {length}",
                 lanes=(Key(Kind.NODE, node_id),),
                 evidence=(Observation(at=start, source=RECORDING, node=name, text=NO_LEADER),),
             )

@@ -82,7 +82,10 @@ def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list
         for episode in of_node:
             _add_detection_delay(past, episode)
     for election in leader_changes(past):
-        _add_lost_leadership(past, election, by_node.get(election.old, ()), changes.get(election.old, ()))
+        # Without its log, the old leader is known only as a manager that was absent at the election.
+        others = (id for id, node in past.nodes.items() if node.role == "manager" and id != election.new)
+        for node_id in [election.old] if election.old else others:
+            _add_lost_leadership(past, election, node_id, by_node.get(node_id, ()), changes.get(node_id, ()))
     return [episode for of_node in by_node.values() for episode in of_node]
 
 
@@ -144,12 +147,12 @@ def _evicted(past: Past, node_id: str) -> Iterator[tuple[float, Task]]:
         new = past.successors.get(task.id)
         if new is None or new.created is None or not task.slot or past.sources.task_changes.get(new.id):
             continue
-        has_ended = task.is_over and task.state not in ("shutdown", "orphaned")
+        has_ended = past.has_lost_successor(task) or (task.is_over and task.state not in ("shutdown", "orphaned"))
         if not has_ended or (task.since or 0.0) > new.created + TOLERANCE:
             yield new.created, task
 
 
-def _was_found_dead(task: Task) -> bool:
+def was_found_dead(task: Task) -> bool:
     """Returns whether a task ended the way that those do whose engine was stopped or killed."""
     return task.state == "failed" and (task.exit_code == _FOUND_DEAD or task.error.startswith("No such container"))
 
@@ -159,7 +162,7 @@ def _add_evictions(past: Past, node_id: str, episodes: list[Episode]) -> None:
     for run in runs(_evicted(past, node_id), lambda eviction: eviction[0], 0.5):
         at, tasks = run[0][0], [task for _, task in run]
         # Otherwise they may have failed by themselves, and a restart has only renewed the time in their status.
-        is_certain = any(task.state not in ("failed", "complete") or _was_found_dead(task) for task in tasks)
+        is_certain = any(task.state not in ("failed", "complete") or was_found_dead(task) for task in tasks)
         during = (each for each in episodes if each.includes(at, _NOTICE if each.down and is_certain else TOLERANCE))
         episode = min(during, key=lambda each: abs(each.start - at), default=None)
         if episode is None:
@@ -194,9 +197,7 @@ def _inferred(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> Epi
     elif not any(task.state == "shutdown" for task in tasks) and _has_all_events(past, at):
         return None
     elif (
-        is_silent
-        or (reports and any(map(_was_found_dead, tasks)))
-        or (returns and reported > returns[0].at - TOLERANCE)
+        is_silent or (reports and any(map(was_found_dead, tasks))) or (returns and reported > returns[0].at - TOLERANCE)
     ):
         returns += [
             line.observation
@@ -240,7 +241,7 @@ def _is_whole_node(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -
         service, successor = past.services.get(task.service_id), past.successors.get(task.id)
         if task.id in moved:
             updated = past.swarm_time(service.update.started) if service and service.update else None
-            is_back = successor is not None and successor.node_id == node_id and not _was_found_dead(task)
+            is_back = successor is not None and successor.node_id == node_id and not was_found_dead(task)
             if is_back or (updated is not None and abs(updated - at) <= TOLERANCE):
                 return False
         elif (task.created or 0.0) < at - TOLERANCE:
@@ -304,6 +305,7 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
             text = "the engine created its bridge network, as it does at each start"
             starts.append(Observation(at=at, source="networks", node=name, text=text))
     stops = [line.observation for line in past.logged_on(Topic.ENGINE_STOPPING, node_id)]
+    starts += _unlogged_starts(past, node_id, stops, starts)
     steps = [(run[0].at, "boot", run) for run in runs(boots, lambda boot: boot.at, _SAME_BOOT)]
     steps += [(seen.at, step, [seen]) for step, group in (("start", starts), ("stop", stops)) for seen in group]
     current: Episode | None = None
@@ -312,6 +314,13 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
         if current is not None and is_booting and (step != "start" or at - (current.end or 0.0) > _BOOT):
             yield current
             current = None
+        elif (
+            current is not None
+            and not is_booting
+            and past.log_start(node_id) == math.inf
+            and at - current.start > _SAME_START
+        ):
+            current = None  # the engine may have run in between, without logging it
         if current is None:
             current = Episode(kind=IncidentKind.ENGINE_RESTARTED, node_id=node_id, start=at, end=at)
             if step == "stop":
@@ -330,9 +339,22 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
         yield current
 
 
+def _unlogged_starts(
+    past: Past, node_id: str, stops: Sequence[Observation], starts: Sequence[Observation]
+) -> list[Observation]:
+    """Returns the registrations after a shutdown that no known start precedes, as with a log level above info."""
+    registrations = [line.observation for line in past.logged_on(Topic.REGISTERED, node_id)]
+    returns = (next((seen for seen in registrations if seen.at > stop.at + TOLERANCE), None) for stop in stops)
+    return [
+        seen
+        for stop, seen in zip(stops, returns, strict=True)
+        if seen is not None and not any(stop.at <= start.at <= seen.at + TOLERANCE for start in starts)
+    ]
+
+
 def _restarts_in_tasks(past: Past, node_id: str) -> Iterator[Episode]:
     """Yields the restarts of an unreachable engine, at which it found the containers of several services dead."""
-    dead = [task for task in past.tasks_on.get(node_id, ()) if _was_found_dead(task)]
+    dead = [task for task in past.tasks_on.get(node_id, ()) if was_found_dead(task)]
     for run in runs(dead, lambda task: task.since or 0.0, 0.5):
         if len({task.service_id for task in run}) > 1 and (at := run[0].since):
             evidence = [*map(past.task_observation, run)]
@@ -422,18 +444,18 @@ def _add_detection_delay(past: Past, episode: Episode) -> None:
 
 
 def _add_lost_leadership(
-    past: Past, election: LeaderChange, episodes: Sequence[Episode], changes: Sequence[_Change]
+    past: Past, election: LeaderChange, node_id: str, episodes: Sequence[Episode], changes: Sequence[_Change]
 ) -> None:
     """Dates a leader's outage from when the other managers lost it, unless it has shown any sign of life since.
 
     Its successor waits six heartbeat periods for it. If it is back by then, or there is no leader by then, it is never
     marked as down. Beyond that time, only its own log proves that it was silent.
     """
-    lost = election.loss or election.evidence[0]
+    lost = election.loss if election.old and election.loss else election.evidence[0]
     timeout = 6 * (_heartbeat(past) + _HEARTBEAT_JITTER) + TOLERANCE
-    deadline = math.inf if past.log_start(election.old) <= lost.at else election.at + timeout
+    deadline = math.inf if election.old and past.log_start(node_id) <= lost.at else election.at + timeout
     alive = [at for at, value, _ in changes if value in ("ready", "registered")]
-    alive += [line.at for topic in _SIGNS_OF_LIFE for line in past.logged_on(topic, election.old)]
+    alive += [line.at for topic in _SIGNS_OF_LIFE for line in past.logged_on(topic, node_id)]
     for episode in episodes:
         is_absence = episode.kind in _ABSENCES and (episode.down or episode.restarted) and not episode.started_earlier
         if (
@@ -465,13 +487,13 @@ def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> 
 
 def _ended_with(outage: Episode, failure: Failure) -> bool:
     task = failure.task
-    reported = task.since if task is not None and task.since and _was_found_dead(task) else failure.at
+    reported = task.since if task is not None and task.since and was_found_dead(task) else failure.at
     if failure.oom or failure.unhealthy or not any(outage.includes(at, after=_RETURN) for at in (failure.at, reported)):
         return False
     if task is None:
         is_stopped = failure.exit_code in (137, 143) and outage.includes(failure.at)
         return is_stopped or failure.exit_code == _FOUND_DEAD or failure.error.startswith("No such container")
-    is_stopped = _was_found_dead(task) or task.exit_code in (0, 137, 143)
+    is_stopped = was_found_dead(task) or task.exit_code in (0, 137, 143)
     return (task.created or 0.0) <= outage.start and (is_stopped or task in outage.moved)
 
 

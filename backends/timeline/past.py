@@ -33,6 +33,8 @@ ENGINE_LOG, KERNEL_LOG, EVENTS, TASK_HISTORY, RECORDING = (
 )
 #: Seconds by which the times of one step may differ between two sources.
 TOLERANCE = 2.0
+#: Seconds within which Swarm replaces a failed task, even during an election.
+_REPLACEMENT = 60.0
 #: Task states that a manager sets. All others carry the time of the task's node.
 _SET_BY_MANAGER = frozenset({"new", "pending", "assigned", "orphaned", "remove"})
 
@@ -187,6 +189,19 @@ class Past:
         if successor is not None and successor.created is not None and task.state in ("failed", "complete"):
             earlier.append(successor.created)
         return min(earlier) if min(earlier) < at - TOLERANCE else at
+
+    def has_lost_successor(self, task: Task) -> bool:
+        """Returns whether the task that replaced this one is missing, because of a scale-down or a removed node.
+
+        Swarm creates it before it shuts a task down, and soon after a failure, unless it gives up.
+        """
+        service, successor = self.services.get(task.service_id), self.successors.get(task.id)
+        if service is None or successor is None or not task.is_over:
+            return False
+        delay = (successor.created or 0.0) - self.ended(task)
+        if task.state == "shutdown":
+            return delay > TOLERANCE
+        return delay > _REPLACEMENT and service.restart.condition == "any" and not service.restart.max_attempts
 
     def _estimate_clocks(self) -> None:
         """Estimates the offsets of unreachable nodes. A task's status cannot precede it, nor follow its last update."""

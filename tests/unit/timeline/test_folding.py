@@ -560,3 +560,55 @@ def test_the_tasks_of_a_removed_node_leave_no_downtime(orphan: list[Task]) -> No
     tasks = failed("a", 1, 2000, 1), *orphan, task("c", 5000, "running", 5001)
 
     assert summaries(fold(*tasks))[0] == (2000, "db failed on worker: exit 1")
+
+
+def test_a_scale_up_does_not_repeat_an_earlier_update() -> None:
+    # GIVEN that a scale-down has removed the task with which an update replaced "old"
+    tasks = task("old", 1, "shutdown", 2000), task("new", 3000, "running", 3001)
+    scaling = event(3000, "service", "update", "db", replicas_old="0", replicas_new="1")
+
+    for changes in (("image 1 → 2",), ()):
+        timeline = fold(*tasks, manager=node(scaling), task_changes={"new": changes})
+
+        assert summaries(timeline) == [(3000, "db was scaled; replicas 0 → 1")]
+
+
+def test_a_shutdown_is_not_paired_with_a_start_long_after_the_node_was_back() -> None:
+    worker = node(engine={2000: "msg=\"Processing signal 'terminated'\"", 5000: 'msg="Starting up"'})
+    manager = node(engine={2004: 'msg="worker w was successfully registered"'})
+    quiet = replace(worker.host, engine=replace(worker.host.engine, start=None, level="warn"))
+
+    def restarts(**sources: Any) -> list[tuple[float, float | None]]:
+        return [(incident.start, incident.end) for incident in fold(**sources).incidents]
+
+    assert restarts(worker=worker, manager=manager) == [(2000, 2004), (5000, 5000)]
+    assert restarts(worker=node(host=quiet)) == [(5000, 5000)]
+
+
+def test_a_service_that_failed_before_the_period_is_still_down() -> None:
+    assert summaries(fold(failed("a", 1, 500, 1))) == [(500, "db is still down")]
+    assert summaries(fold(failed("a", 1, 500, 1), task("b", 500, "running", 505))) == []
+
+
+def test_a_service_that_never_started_is_down() -> None:
+    rejected = [task(f"t{n}", 2000 + n, "rejected", 2001 + n, error="No such image", container_id="") for n in range(3)]
+
+    assert fold(*rejected).incidents[0].effects == ("failed 3 times", "db is still down")
+
+
+def test_a_downtime_ends_when_the_service_is_scaled_to_zero() -> None:
+    once = replace(DB, restart=RestartPolicy(condition="none"))
+    tasks = failed("a", 1, 2000, 1), task("b", 2100, "running", 2101)
+    scaling = event(2024, "service", "update", "db", replicas_old="1", replicas_new="0")
+
+    timeline = fold(*tasks, services=(once,), manager=node(scaling), recorded=Recorded(spans=[(1000, NOW)]))
+
+    assert timeline.incidents[0].effects == ("db was down for 24 s",)
+
+
+def test_an_absent_managers_outage_begins_no_later_than_the_election() -> None:
+    lost = replace(WORKER, role="manager", state="down", updated=2030)
+    down = event(2030, "node", "update", "w", state_old="unknown", state_new="down")
+    manager = node(down, engine={2000: 'msg="raft.node: a elected leader a at term 5"'})
+
+    assert (2000, "worker is down") in summaries(fold(nodes=(MANAGER, lost), manager=manager, worker=Unread("down")))
