@@ -94,8 +94,7 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
     is_failing_now = past.now - last.at < pause and _still_fails(past, last)
     is_ongoing = last is not loop[-1] or bool(last.restarts) or is_failing_now
     exits = "exited" if all(failure.is_clean_exit for failure in run) else "failed"
-    was_rejected = all(failure.task is not None and failure.task.state == "rejected" for failure in run)
-    state = "failing to start" if was_rejected else "in a crash loop"
+    state = "failing to start" if _were_rejected(run) else "in a crash loop"
     restarts = (f"the engine has restarted it {times(last.restarts)}",) if last.restarts > count else ()
     return Incident(
         id=f"crash-loop/{first.subject.id}/{'ongoing' if is_ongoing else int(last.at)}",
@@ -114,6 +113,12 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
         lanes=_lanes(run),
         evidence=evidence_of(run),
     )
+
+
+def _were_rejected(run: Sequence[Failure]) -> bool:
+    """A log line has no task state, so it counts if it has the error of a rejected task."""
+    errors = {failure.error for failure in run if failure.task is not None and failure.task.state == "rejected"}
+    return all(failure.error in errors for failure in run)
 
 
 def _still_fails(past: Past, last: Failure) -> bool:
@@ -180,8 +185,7 @@ def _describe(kind: IncidentKind, name: str, run: Sequence[Failure]) -> tuple[st
         return f"{victim} was OOM-killed", " and ".join(dict.fromkeys(filter(None, (each.oom_cause for each in run))))
     if kind is IncidentKind.UNHEALTHY:
         return f"{name} failed its health check", next(filter(None, (each.health_output for each in run[::-1])), "")
-    was_rejected = all(failure.task is not None and failure.task.state == "rejected" for failure in run)
-    return f"{name} {'was rejected' if was_rejected else 'failed'}", reasons_of(run)
+    return f"{name} {'was rejected' if _were_rejected(run) else 'failed'}", reasons_of(run)
 
 
 def pending_incidents(past: Past, explained: Container[str]) -> Iterator[Incident]:

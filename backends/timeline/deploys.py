@@ -28,11 +28,12 @@ _SAME_STEP = 0.5
 _TAKEOVER = 30.0
 _MAX_CHANGES = 4
 _ENDS = ("completed", "paused", "rollback_completed", "rollback_paused")
-#: The fields that the recording can compare, with their labels.
+#: The fields that the recording can compare. Each label begins as in ``describe_changes``, whose details replace it.
 _RECORDED_FIELDS = {
-    **{name: name.replace("_", " ") for name in ("labels", "container_labels", "networks", "env", "user", "workdir")},
-    **{name: name for name in ("mounts", "configs", "secrets", "constraints", "resources")},
+    **{name: name for name in ("env", "user", "workdir", "resources")},
+    **{name: name[:-1] for name in ("labels", "networks", "mounts", "configs", "secrets", "constraints")},
     **{"command": "entrypoint", "args": "command", "restart": "restart policy", "healthcheck": "health check"},
+    "container_labels": "container label",
 }
 
 
@@ -142,9 +143,11 @@ def _from_recording(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
 
 
 def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
+    listed = {task.id for task in past.sources.tasks}
     for slot in past.slots.values():
         for old, new in pairwise(slot):
-            changes = past.sources.task_changes.get(new.id)
+            # A task that only the recording has was not the one that the spec was compared with.
+            changes = past.sources.task_changes.get(new.id) if old.id in listed else None
             if changes is None and old.image != new.image:
                 changes = (f"image {image_change(old.image, new.image)}",)
             if changes and new.created is not None and not past.has_lost_successor(old):

@@ -71,11 +71,12 @@ def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[Pa
         failed = [past.ended(task) for task in of_service if task.state in ("failed", "rejected")]
         if failed and not periods:  # no known task has ever started
             periods = [_Uptime(min(failed), min(failed), False, False, False)]
+        listed_from = known_from[service_id] if past.sources.live else math.inf
         downtimes[service_id] = [
             downtime
             for downtime in _until_stopped(_between(periods, _should_run(past, service, of_service)), stops[service_id])
-            if (past.sources.live and downtime.start >= known_from[service_id])
-            or past.recorded_from(min(downtime.end, past.now)) <= downtime.start
+            if downtime.start >= listed_from
+            or past.recorded_from(min(downtime.end, past.now, listed_from)) <= downtime.start
         ]
     return downtimes
 
@@ -139,7 +140,10 @@ def _running(past: Past, task: Task, start: float | None, gone_by: float) -> _Up
         start = max(task.created, past.local_time((container and container.created) or 0.0, task.node_id))
     end = past.ended(task) if task.is_over else math.inf
     is_end_exact = end <= gone_by and end == task.since and task.state != "orphaned" and not was_found_dead(task)
-    is_removed = "remove" in (task.state, task.desired_state) or bool(task.slot and past.has_lost_successor(task))
+    is_removed = "remove" in (task.state, task.desired_state)
+    if task.slot and past.has_lost_successor(task):  # that one may have run until the next known task was created
+        is_removed |= task.state == "shutdown"
+        end, is_end_exact = past.successors[task.id].created or end, False
     return _Uptime(start, min(end, gone_by), is_start_exact, is_end_exact, is_removed)
 
 

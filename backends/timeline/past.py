@@ -33,8 +33,8 @@ ENGINE_LOG, KERNEL_LOG, EVENTS, TASK_HISTORY, RECORDING = (
 )
 #: Seconds by which the times of one step may differ between two sources.
 TOLERANCE = 2.0
-#: Seconds within which Swarm replaces a failed task, even during an election.
-_REPLACEMENT = 60.0
+#: Seconds within which Swarm usually replaces a failed task.
+_REPLACEMENT = 5.0
 #: Task states that a manager sets. All others carry the time of the task's node.
 _SET_BY_MANAGER = frozenset({"new", "pending", "assigned", "orphaned", "remove"})
 
@@ -191,9 +191,10 @@ class Past:
         return min(earlier) if min(earlier) < at - TOLERANCE else at
 
     def has_lost_successor(self, task: Task) -> bool:
-        """Returns whether the task that replaced this one is missing, because of a scale-down or a removed node.
+        """Returns whether the task that replaced this one may be missing from the history.
 
-        Swarm creates it before it shuts a task down, and soon after a failure, unless it gives up.
+        That happens with a scale-down or a removed node. Swarm creates the replacement before it shuts a task down, and
+        soon after a failure, unless it gives up.
         """
         service, successor = self.services.get(task.service_id), self.successors.get(task.id)
         if service is None or successor is None or not task.is_over:
@@ -201,7 +202,8 @@ class Past:
         delay = (successor.created or 0.0) - self.ended(task)
         if task.state == "shutdown":
             return delay > TOLERANCE
-        return delay > _REPLACEMENT and service.restart.condition == "any" and not service.restart.max_attempts
+        is_restarted = service.restart.condition == "any" and not service.restart.max_attempts
+        return is_restarted and delay > _REPLACEMENT and self.recorded_from(successor.created or 0.0) > self.ended(task)
 
     def _estimate_clocks(self) -> None:
         """Estimates the offsets of unreachable nodes. A task's status cannot precede it, nor follow its last update."""

@@ -612,3 +612,17 @@ def test_an_absent_managers_outage_begins_no_later_than_the_election() -> None:
     manager = node(down, engine={2000: 'msg="raft.node: a elected leader a at term 5"'})
 
     assert (2000, "worker is down") in summaries(fold(nodes=(MANAGER, lost), manager=manager, worker=Unread("down")))
+
+
+def test_a_task_that_only_the_recording_has_is_not_taken_for_the_compared_one() -> None:
+    old, new = task("old", 1, "shutdown", 2001), task("new", 3000, "running", 3001)
+    recorded = Recorded(spans=[(1000, NOW)], tasks=[task("scaled down", 2000, "remove", 2500)])
+
+    assert summaries(fold(old, new, recorded=recorded, task_changes={"new": ("env A added",)})) == []
+
+
+def test_a_downtime_after_a_hole_in_the_history_starts_with_the_next_known_task() -> None:
+    tasks = failed("a", 1, 900, 1), task("c", 920, "running", 1100)
+    start = event(1100, "container", "start", "c", com_docker_swarm_task_id="c")
+
+    assert summaries(fold(*tasks, worker=node(start))) == [(920, "db was down for at least 3 min")]
