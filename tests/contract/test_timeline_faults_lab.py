@@ -99,7 +99,8 @@ def test_health_checks_standalone_containers_and_a_full_disk(swarm: Lab) -> None
     }
     assert report.only("unhealthy")["cause"] == "no database"
     assert (report.only("crash-loop")["cause"], report.only("crash-loop")["end"]) == ("exit 7", None)
-    assert report.only("disk-full")["effects"] == ["late failed once"]
+    assert report.only("disk-full")["effects"] == ["late failed once", "late is still down"]
+    swarm.manager.docker("service", "rm", "sick", "late")
 
 
 def test_a_deploy_with_dnet_tui_is_one_incident_with_its_revision_and_command(swarm: Lab) -> None:
