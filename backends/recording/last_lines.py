@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 
 from backends.api import ENGINE, LogOptions
+from backends.change.spec import as_object, nested
 from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, LinkState, Task
@@ -18,34 +19,22 @@ LINES, _MAX_LINE = 30, 4000
 _TIMEOUT, _PAUSE = 5.0, 0.25
 #: Most tasks that wait for their turn; the oldest are dropped.
 _MAX_WAITING = 200
-#: Environments kept per service. A task often fails under a spec that is rolled back at once.
-_ENVIRONMENTS = 3
 
 
 class LastLinesFetcher:
-    """Passes the task's ID, the lines, and the variables and commands of its service's recent specs to ``on_lines``."""
+    """Passes the task's ID, the lines, and the task's variables and command to ``on_lines``."""
 
     def __init__(self, cluster: Cluster, on_lines: Callable[[str, Sequence[str], Sequence[str]], None]) -> None:
         self._cluster, self._on_lines = cluster, on_lines
         self._waiting: deque[Task] = deque(maxlen=_MAX_WAITING)
         self._has_work = asyncio.Event()
         self._seen: set[str] = set()
-        self._environments: dict[str, deque[tuple[str, ...]]] = {}
-        snapshot = cluster.snapshot
-        keys = [Key(Kind.SERVICE, id) for id in snapshot.services] + [Key(Kind.TASK, id) for id in snapshot.tasks]
-        self.on_changes(Changes(frozenset(keys)))
+        self.on_changes(Changes(frozenset(task.key for task in cluster.snapshot.tasks.values())))
 
     def on_changes(self, changes: Changes) -> None:
         snapshot = self._cluster.snapshot
         for kind, id in changes.keys:
-            if kind is Kind.SERVICE:
-                if (service := snapshot.services.get(id)) is None:
-                    self._environments.pop(id, None)
-                    continue
-                environment = (*service.env, *service.command, *service.args)
-                if environment not in self._environments.setdefault(id, deque(maxlen=_ENVIRONMENTS)):
-                    self._environments[id].append(environment)
-            elif kind is Kind.TASK:
+            if kind is Kind.TASK:
                 if (task := snapshot.tasks.get(id)) is None:
                     self._seen.discard(id)
                 elif task.state == "failed" and task.container_id and id not in self._seen:
@@ -59,10 +48,18 @@ class LastLinesFetcher:
             task = self._waiting.pop()
             if not self._waiting:
                 self._has_work.clear()
-            environment = [variable for env in self._environments.get(task.service_id, ()) for variable in env]
-            if (lines := await self._fetch(task)) is not None:
+            environment = await self._environment(task)
+            if environment is not None and (lines := await self._fetch(task)) is not None:
                 self._on_lines(task.id, lines, environment)
             await asyncio.sleep(_PAUSE)
+
+    async def _environment(self, task: Task) -> list[str] | None:
+        """Reads the task's own spec, since its service may have changed or gone. Without it, no log can be redacted."""
+        with contextlib.suppress(BackendError, TimeoutError):
+            async with asyncio.timeout(_TIMEOUT):
+                if spec := as_object(nested(await self._cluster.inspect(task.key), "Spec", "ContainerSpec")):
+                    return [str(text) for name in ("Env", "Command", "Args") for text in spec.get(name) or ()]
+        return None
 
     async def _fetch(self, task: Task) -> Sequence[str] | None:
         """Reads from the task's node if it is connected, else through the manager. ``None`` if that fails."""
