@@ -66,11 +66,15 @@ class Lab:
         engine_api.wait_for(lambda: len(self.ready_nodes()) == len(members), "all nodes ready", timeout)
         if self.spec.sample:
             expected = dict(sample.EXPECTED)
-            engine_api.wait_for(
-                lambda: expected.items() <= sample.running_tasks(self.manager).items(),
-                "the tasks of the sample running",
-                timeout,
-            )
+            try:
+                engine_api.wait_for(
+                    lambda: expected.items() <= sample.running_tasks(self.manager).items(),
+                    "the tasks of the sample running",
+                    timeout,
+                )
+            except TimeoutError as error:
+                error.add_note(self.manager.docker("service", "ps", "--no-trunc", *expected))
+                raise
 
     def ready_nodes(self) -> list[str]:
         """The names of the nodes that the manager sees as ready."""
