@@ -66,7 +66,9 @@ async def test_each_kind_is_listed_and_can_be_inspected(target: Target, kind: Ki
     assert all(type(value) is TYPES[kind] for value in values)
     keys = {value.key for value in values}  # type: ignore[attr-defined]
     assert len(keys) == len(values)
-    for key in sorted(keys)[:1]:
+    # Swarm removes ended tasks and their containers at any time.
+    running = {value.key for value in values if getattr(value, "state", "") == "running"}  # type: ignore[attr-defined]
+    for key in sorted(running or keys)[:1]:
         inspected = await target.engine.inspect(key)
         assert isinstance(inspected, dict)
         name = inspected.get("ID") or inspected.get("Id") or inspected.get("Name")

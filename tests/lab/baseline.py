@@ -8,6 +8,9 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
 
+#: Seconds for a task's default stop grace period, and for its removal.
+_REMOVAL_TIMEOUT = 20.0
+
 
 class Baseline:
     """The services, node settings, standalone containers, overlay networks, configs and secrets of a swarm."""
@@ -18,6 +21,7 @@ class Baseline:
         self._nodes = {one["ID"]: one["Spec"] for one in self._list("nodes")}
         self._containers = {node.name: _standalone(node) for node in lab.engines}
         self._ids = {kind: self._swarm_ids(kind) for kind in ("networks", "configs", "secrets")}
+        self._abandoned: set[str] = set()
 
     def restore(self) -> None:
         """Removes what was added, and undoes changes to services and nodes."""
@@ -40,6 +44,21 @@ class Baseline:
             # A network is in use until the tasks of its services have stopped.
             wait_for(lambda kind=kind: self._remove_added(kind), f"the removal of added {kind}", TIMEOUT)
         self._lab.wait_ready()
+        try:
+            wait_for(lambda: not self._leftovers(), "the containers of removed services", _REMOVAL_TIMEOUT)
+        except TimeoutError:  # an engine that was killed forgets to remove them
+            self._abandoned |= self._leftovers()
+
+    def _leftovers(self) -> set[str]:
+        """The containers of removed services. They would disappear in the middle of the next test."""
+        services = {None, *(service["ID"] for service in self._list("services"))}
+        listings: Any = (node.api("GET", "/containers/json?all=1") for node in self._lab.engines)
+        containers = (container for listing in listings for container in listing)
+        return {
+            container["Id"]
+            for container in containers
+            if (container["Labels"] or {}).get("com.docker.swarm.service.id") not in services
+        } - self._abandoned
 
     def _list(self, kind: str) -> Any:
         return self._lab.manager.api("GET", f"/{kind}")
