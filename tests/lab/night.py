@@ -31,13 +31,16 @@ NODES = (
 )
 _SWITCHES = "--mount=type=bind,source=/run/night,target=/night"
 _UNTIL = "trap 'exit 0' TERM; until [ -e /night/{} ]; do sleep 0.2; done; "
+#: An engine that sees a container's exit before its OOM kill leaves OOMKilled unset. So a child process is killed, and
+#: the container passes on its status, as an entrypoint script does, once the engine has reported the kill.
+_GROW = "rm /night/grow; (text=x; while :; do text=$text$text; done); status=$?; "
 #: Each volume adds events to each start, so that a few crashes fill an engine's buffer.
 _VOLUMES = tuple(f"--mount=type=volume,source=queue{number},target=/queue{number}" for number in range(12))
 _SERVICES = {
     "web": ("--replicas=2", "--constraint=node.role==worker", BOX),
     "cache": (
         *("--constraint=node.hostname==worker1", "--limit-memory=16m", _SWITCHES, BOX, "sh", "-c"),
-        _UNTIL.format("grow") + "rm /night/grow; text=x; while :; do text=$text$text; done",
+        _UNTIL.format("grow") + _GROW + _UNTIL.format("noticed") + "exit $status",
     ),
     "api": ("--constraint=node.role==manager", "--update-failure-action=rollback", "--update-monitor=1m", BOX),
     "queue": ("--mode=global", _SWITCHES, *_VOLUMES, BOX, "sh", "-c", _UNTIL.format("crash") + "exit 3"),
@@ -144,7 +147,10 @@ def _kill_node(lab: Lab) -> float:
 
 
 def _exhaust_memory(lab: Lab) -> float:
-    lab.nodes["worker1"].run("touch", "/run/night/grow")
+    node = lab.nodes["worker1"]
+    node.run("touch", "/run/night/grow")
+    _wait(lambda: node.docker("events", "--since=1", f"--until={time.time():.3f}", "--filter=event=oom"), "the event")
+    node.run("touch", "/run/night/noticed")
     _wait(lambda: _tasks(lab, "cache", "failed"), "the OOM kill")
     killed = time.time()
     _wait_until_healthy(lab)
