@@ -1,11 +1,14 @@
 """Prints the product's user-visible strings for proofreading, with the parts of one message on one line.
 
 Usage: python scripts/strings.py > strings.txt
+       python scripts/strings.py --docstrings SEED    (100 random docstrings, each with the start of its code)
 """
 
 from __future__ import annotations
 
+import argparse
 import ast
+import random
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,6 +21,8 @@ _CODE = re.compile(r"\(\?|\\[bdsw]|; *\}|;\n|\bimport \w|2>|\$[({\d]|\nVALUES")
 _STYLE = re.compile(r"(?:[a-z_]+ )?(?:(?:bold|underline|reverse|on_[a-z_]+) ?)+|muted|strong|accent|faint")
 #: Longer statements, such as tables of declarations, are split into their elements.
 _MAX_LINES = 9
+_SAMPLE_SIZE = 100
+_LINES_AFTER_DOCSTRING = 15
 
 
 def messages(node: ast.AST, scope: str = "") -> Iterator[tuple[int, str, list[str]]]:
@@ -70,8 +75,29 @@ def is_prose(text: str) -> bool:
     return bool(_TWO_WORDS.search(re.sub(r"\{.*?\}", "", text))) and not _CODE.search(text)
 
 
+def docstrings(path: Path) -> Iterator[str]:
+    source = path.read_text()
+    lines = source.splitlines()
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) and ast.get_docstring(
+            node
+        ):
+            first = getattr(node, "lineno", 1)
+            last = min((node.body[0].end_lineno or 0) + _LINES_AFTER_DOCSTRING, getattr(node, "end_lineno", len(lines)))
+            yield "\n".join([f"## {path.relative_to(ROOT)}:{first}", *lines[first - 1 : last]])
+
+
 def main() -> None:
-    for path in sorted(path for package in ("backends", "tui") for path in (ROOT / package).rglob("*.py")):
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--docstrings", type=int, metavar="SEED")
+    seed = parser.parse_args().docstrings
+    paths = sorted(path for package in ("backends", "tui") for path in (ROOT / package).rglob("*.py"))
+    if seed is not None:
+        print(
+            *random.Random(seed).sample([text for path in paths for text in docstrings(path)], _SAMPLE_SIZE), sep="\n\n"
+        )
+        return
+    for path in paths:
         if _SKIPPED in path.parents:
             continue
         shown = [message for message in messages(ast.parse(path.read_text())) if any(map(is_prose, message[2]))]
