@@ -128,9 +128,9 @@ async def run_checks(
 
     async def connect(node: str, own: list[PortCheck]) -> None:
         connected = await testers[node].connect(list(map(destination, own)), limit)
-        found = {(one.host, one.port): one.result for one in connected}
+        by_destination = {(one.host, one.port): one.result for one in connected}
         for check in own:
-            if result := found.get(destination(check)):
+            if result := by_destination.get(destination(check)):
                 results[check] = {"open": "ok", "timed out": "lost"}.get(result, result)
 
     async def send(node: str, own: list[PortCheck]) -> None:

@@ -82,11 +82,11 @@ def _with_rules(
             evidence = (*fault.evidence, *shared[0].evidence("each node"))
             yield replace(fault, fix=shared[0].fix, fix_on="each of them", evidence=evidence)
             return
-    for id, one in blamed.items():
+    for id, culprit in blamed.items():
         name = view.name(id)
         where = fault.where if len(blamed) == 1 else FaultLocation(name)
-        evidence = (*fault.evidence, *one.evidence(name))
-        yield replace(fault, where=where, fix=one.fix, fix_on=name, fix_warning="", evidence=evidence)
+        evidence = (*fault.evidence, *culprit.evidence(name))
+        yield replace(fault, where=where, fix=culprit.fix, fix_on=name, fix_warning="", evidence=evidence)
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:

@@ -164,10 +164,13 @@ async def examine(cluster: Cluster) -> DoctorReport:
     first_seen = {one.message: one.since for one in cluster.snapshot.network_faults}
     findings = (
         NetworkCheckFault(
-            name=one.location_text, message=one.message, severe=not is_minor(one), since=first_seen.get(one.message, at)
+            name=listed.location_text,
+            message=listed.message,
+            severe=not is_minor(listed),
+            since=first_seen.get(listed.message, at),
         )
-        for one in faults
-        if one.cause not in _SHOWN_IN_OVERVIEW
+        for listed in faults
+        if listed.cause not in _SHOWN_IN_OVERVIEW
     )
     cluster.set_findings(tuple(findings))
     port_checks = {(view.name(a), view.name(b), port): result for (a, b, port), result in measured.port_checks.items()}
@@ -247,9 +250,9 @@ def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault
         unknown = set(map(view.name, view.one_shot))
         stale = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
         all_faults = [
-            one
-            for one in all_faults
-            if one.cause not in stale or unknown.isdisjoint((one.where.source, one.where.target))
+            candidate
+            for candidate in all_faults
+            if candidate.cause not in stale or unknown.isdisjoint((candidate.where.source, candidate.where.target))
         ]
     all_faults += [*connectivity_faults, *names.missing_network_faults(view)]
     if _BREAKS_DISCOVERY.isdisjoint(one.cause for one in all_faults):

@@ -69,9 +69,11 @@ def confirmed(own: Measurements, other: Measurements) -> Measurements:
     """
     ports = {check: result for check, result in own.port_checks.items() if check in other.port_checks}
     pings = {path: results for path, results in own.pings.items() if path in other.pings}
-    for one in (own, other):
-        ports |= {check: result for check, result in one.port_checks.items() if result == "ok"}
-        pings |= {path: results for path, results in one.pings.items() if all(ping.result == "ok" for ping in results)}
+    for measured in (own, other):
+        ports |= {check: result for check, result in measured.port_checks.items() if result == "ok"}
+        pings |= {
+            path: results for path, results in measured.pings.items() if all(ping.result == "ok" for ping in results)
+        }
     untested = own.untested.union(other.untested, own.port_checks, other.port_checks).difference(ports)
     # An unconfirmed ping failure matters only between nodes that would otherwise pass.
     blocked = {frozenset(check[:2]) for check, result in ports.items() if result != "ok"}

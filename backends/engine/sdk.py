@@ -136,13 +136,15 @@ class LinkAdapter(requests.adapters.BaseAdapter):
         """Does nothing: the connections belong to the engine's ``HttpClient``."""
 
 
-def _is_same(one: SdkRequest, other: SdkRequest) -> bool:
+def _is_same(first: SdkRequest, other: SdkRequest) -> bool:
     """Compares two requests, except for the order of query parameters and the layout of JSON."""
-    lines = [(request.method, sorted(re.split("[?&]", request.target))) for request in (one, other)]
-    if lines[0] != lines[1] or one.body == other.body:
+    lines = [(request.method, sorted(re.split("[?&]", request.target))) for request in (first, other)]
+    if lines[0] != lines[1] or first.body == other.body:
         return lines[0] == lines[1]
     return (
-        isinstance(one.body, bytes) and isinstance(other.body, bytes) and json.loads(one.body) == json.loads(other.body)
+        isinstance(first.body, bytes)
+        and isinstance(other.body, bytes)
+        and json.loads(first.body) == json.loads(other.body)
     )
 
 

@@ -198,9 +198,13 @@ def _task_endpoints(world: World, name: str, network: str) -> list[_TaskEndpoint
     service = world.get("service", name)
     endpoints = []
     for task in world.tasks_of(service["ID"]) if service is not None else ():
-        found = world.container_of(task)
-        if found and task["Status"]["State"] == task["DesiredState"] == "running" and (ip := address_of(task, network)):
-            endpoints.append(_TaskEndpoint(found[1]["Id"], found[0].name, task.get("Slot", 0), ip))
+        located = world.container_of(task)
+        if (
+            located
+            and task["Status"]["State"] == task["DesiredState"] == "running"
+            and (ip := address_of(task, network))
+        ):
+            endpoints.append(_TaskEndpoint(located[1]["Id"], located[0].name, task.get("Slot", 0), ip))
     return sorted(endpoints, key=_by_slot)
 
 

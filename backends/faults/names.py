@@ -51,9 +51,9 @@ def with_missing_record_fix(view: NetworkState, fault: NetworkFault, service: Se
     unheard = {
         view.name(task.node_id)
         for task in relations(view.snapshot).tasks_of(service.id)
-        for one in (task.networks if task.state == "running" and task.node_id != node_id else ())
-        if (overlay := view.overlays.get((node_id, one.network_id))) is not None and overlay.interfaces
-        if not any(text.partition("/")[0] in overlay.neighbours for text in one.addresses)
+        for attachment in (task.networks if task.state == "running" and task.node_id != node_id else ())
+        if (overlay := view.overlays.get((node_id, attachment.network_id))) is not None and overlay.interfaces
+        if not any(text.partition("/")[0] in overlay.neighbours for text in attachment.addresses)
     }
     if not unheard:
         return replace(fault, fix=fix)

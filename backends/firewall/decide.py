@@ -160,9 +160,9 @@ def _decision(
     first, remedies = hits[0], [remedy(hit, rules) for hit in hits]
     lines: dict[tuple[str, FirewallRule | None], None] = {}
     # A reload of firewalld would undo earlier commands.
-    for hit, one in sorted(zip(hits, remedies, strict=True), key=lambda pair: pair[1].owner != FIREWALLD):
+    for hit, its_remedy in sorted(zip(hits, remedies, strict=True), key=lambda pair: pair[1].owner != FIREWALLD):
         # iptables -D deletes only one of several equal rules.
-        lines |= {(line, hit.rule if " -D " in line else None): None for line in one.commands}
+        lines |= {(line, hit.rule if " -D " in line else None): None for line in its_remedy.commands}
     owner = remedies[0].owner
     fix = "; ".join(line for line, _ in lines) if owner != DOCKER and remedies[0].commands else ""
     note = "; ".join(dict.fromkeys(one.note for one in (remedies if fix else remedies[:1]) if one.note))

@@ -163,9 +163,9 @@ def _plain(hit: RuleHit, opening: Opening) -> RuleFix:
 def _is_written_in(text: str, chain: Chain, rule: FirewallRule) -> bool:
     """Returns whether ``text``, in the format of ``iptables-restore``, has a rule. iptables reorders its options."""
 
-    def meaning(one: FirewallRule) -> object:
-        matches = {match._replace(elements=tuple(sorted(match.elements))) for match in one.matches}
-        return one.effect, one.argument, one.ttl, matches
+    def meaning(firewall_rule: FirewallRule) -> object:
+        matches = {match._replace(elements=tuple(sorted(match.elements))) for match in firewall_rule.matches}
+        return firewall_rule.effect, firewall_rule.argument, firewall_rule.ttl, matches
 
     lines = re.findall(rf"(?m)^-[AI] {re.escape(chain.name)} (?:\d+ )?(.*)", text)
     return any(meaning(iptables.parse_rule(line, chain.family, {})) == meaning(rule) for line in lines)

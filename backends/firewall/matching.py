@@ -65,7 +65,7 @@ def facts(packet: FirewallPacket, original: FirewallPacket, *, is_tracked: bool 
     echo = {"icmp": ("8", "0"), "icmp6": ("128", "129")}.get(name, ("", ""))[is_reply]
     state = ("established" if is_reply or packet.established else "new") if is_tracked else "untracked"
     was_translated = (packet.destination, packet.port) != (original.destination, original.port)
-    found: dict[str, PacketFact] = {
+    known: dict[str, PacketFact] = {
         "ethertype": frozenset(_ETHERTYPES[family].split()),
         "protocol": protocol,
         "original_protocol": protocol,
@@ -85,24 +85,24 @@ def facts(packet: FirewallPacket, original: FirewallPacket, *, is_tracked: bool 
         "state": {one: one == state for one in _STATES} | ({} if is_reply else {"dnat": was_translated, "snat": False}),
     }
     if not is_reply:
-        found |= {"original_saddr": found["saddr"], "original_sport": found["sport"]}
-        found |= {"original_daddr": _address(original.destination), "original_dport": exactly(original.port)}
-    return found | _discovery(packet) if packet.is_discovery else found
+        known |= {"original_saddr": known["saddr"], "original_sport": known["sport"]}
+        known |= {"original_daddr": _address(original.destination), "original_dport": exactly(original.port)}
+    return known | _discovery(packet) if packet.is_discovery else known
 
 
 def _discovery(packet: FirewallPacket) -> dict[str, PacketFact]:
     """Returns how neighbour discovery differs from an echo."""
     number, name = ("136", "nd-neighbor-advert") if packet.is_reply else ("135", "nd-neighbor-solicit")
-    found: dict[str, PacketFact] = {
+    known: dict[str, PacketFact] = {
         "icmp_type": frozenset({"any", number, f"{number}/0", name}),
         "state": {one: one == "untracked" for one in (*_STATES, "dnat", "snat")},
         "hop_limit": exactly(255),
     }
     if not packet.is_reply and (target := _address(packet.destination)):
-        found["daddr"] = IPv6Address("ff02::1:ff00:0") + (int(target) & 0xFFFFFF)
-        found["daddr_type"] = {one: one == "multicast" for one in (*_ADDRESS_TYPES, "local", "unicast")}
-        found["pkttype"] = frozenset({"multicast"})
-    return found
+        known["daddr"] = IPv6Address("ff02::1:ff00:0") + (int(target) & 0xFFFFFF)
+        known["daddr_type"] = {one: one == "multicast" for one in (*_ADDRESS_TYPES, "local", "unicast")}
+        known["pkttype"] = frozenset({"multicast"})
+    return known
 
 
 def _every(results: Iterable[bool | None]) -> bool | None:

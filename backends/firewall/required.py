@@ -45,9 +45,11 @@ def required_traffic(snapshot: Snapshot, node_id: str, addresses: Mapping[str, S
 
     peers = [(id, address) for id, own in addresses.items() if id != node_id for address in own]
     published = (
-        Opening(one.protocol, port=one.port)
-        for one in relations(snapshot).ports
-        if one.service_id and one.port and (one.mode == "ingress" or node_id in one.node_ids)
+        Opening(publication.protocol, port=publication.port)
+        for publication in relations(snapshot).ports
+        if publication.service_id
+        and publication.port
+        and (publication.mode == "ingress" or node_id in publication.node_ids)
     )
     return RequiredTraffic(
         next(iter(addresses[node_id]), ""),
@@ -130,9 +132,11 @@ class NodeFirewall:
             (closed(Traversal.OUTPUT), self._outgoing, "oif lo accept" if is_nft else "-o lo -j ACCEPT"),
         ):
             for chain in chains:
-                for one in openings:
-                    if chain.family in ("inet", "ip6" if one.is_ipv6 else "ip") or not (one.source or one.destination):
-                        yield insert_command(chain, one)
+                for opening in openings:
+                    if chain.family in ("inet", "ip6" if opening.is_ipv6 else "ip") or not (
+                        opening.source or opening.destination
+                    ):
+                        yield insert_command(chain, opening)
                 yield insert_words(chain, *loopback.split())  # a manager connects to itself
                 yield insert_command(chain, Opening("established"))
         # Docker's own forwarding rules do not override a drop in another table.

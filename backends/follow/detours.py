@@ -87,9 +87,9 @@ def _expected_exit(journey: Journey, request: Leg, transit: Transit) -> _Expecte
     own = [link for link in journey.links if link.namespace == space and link.details.name != "lo"]
     direct = [link for link in own if _subnet(link, to) and (is_here or not journey.is_node_local(link))]
     incoming = {
-        one.packet.in_interface
-        for one in request.transits
-        if transit.packet.is_reply and one.namespace == space and one.packet.source == to
+        arrival.packet.in_interface
+        for arrival in request.transits
+        if transit.packet.is_reply and arrival.namespace == space and arrival.packet.source == to
     }
     if came := [link for link in own if link.details.name in incoming]:
         subnet = _subnet(came[0], to) if came[0] in direct else ""

@@ -184,9 +184,9 @@ class Journey:
         """Returns the interface that has ``address``, as ``sender`` means it: bridge addresses repeat on every node."""
         owners = [one for one in self.links if one.details.has_address(address) and one != sender]
         rightful = self.plan.servers.get(address, sender.namespace.node_id)
-        for one in sorted(owners, key=lambda one: one.namespace.node_id != rightful):
-            if one.namespace.node_id == sender.namespace.node_id or not self.is_node_local(one):
-                return one
+        for candidate in sorted(owners, key=lambda candidate: candidate.namespace.node_id != rightful):
+            if candidate.namespace.node_id == sender.namespace.node_id or not self.is_node_local(candidate):
+                return candidate
         return None
 
     def is_node_local(self, link: PathLink) -> bool:

@@ -102,10 +102,12 @@ def reply_leg(journey: Journey, request: Leg) -> Leg | None:
     # A reply goes back to the address that the request had when it entered the namespace.
     senders = {one.namespace: one.packet for one in request.transits if one.arrival and one.departure}
     transits = [
-        replace(one, translated=(came.source, came.source_port))
-        if one.translated is None and (came := senders.get(one.namespace)) and came.source != one.packet.destination
-        else one
-        for one in leg.transits
+        replace(forwarded, translated=(came.source, came.source_port))
+        if forwarded.translated is None
+        and (came := senders.get(forwarded.namespace))
+        and came.source != forwarded.packet.destination
+        else forwarded
+        for forwarded in leg.transits
     ]
     return replace(leg, transits=tuple(transits)) if transits else None
 

@@ -43,17 +43,17 @@ async def _list(engine: Engine, collection: str, **filters: Sequence[str]) -> li
 async def find(engine: Engine) -> list[RelayObject]:
     """Returns the objects of all runs. Raises ``BackendError``."""
     listings = await asyncio.gather(*(_list(engine, name, label=[RUN_LABEL]) for name in _COLLECTIONS))
-    found = []
+    leftovers = []
     for collection, items in zip(_COLLECTIONS, listings, strict=True):
         for item in items:
             spec = item.get("Spec", item)  # a network has none
             name, labels = str(spec.get("Name")), as_object(spec.get("Labels"))
             if is_relay(name, labels):
                 id, created = item.get("ID") or item["Id"], rfc3339.parse(item.get("CreatedAt") or item.get("Created"))
-                found.append(
+                leftovers.append(
                     RelayObject(collection, id, name, labels[RUN_LABEL], labels.get(HUB_LABEL, ""), created or 0.0)
                 )
-    return found
+    return leftovers
 
 
 async def tasks_of(engine: Engine, service_ids: Sequence[str]) -> list[Task]:

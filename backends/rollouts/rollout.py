@@ -139,7 +139,7 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
             # A task that ends a moment after each start is running at almost any time.
             phase, convergence = Phase.FAILED, replace(convergence, message=f"{service.name}: {health.reason}.")
     config = policy(service, rollback=phase.is_rollback)
-    slots = _slots(tasks, snapshot, convergence.wanted, now) if tasks is not None else ()
+    slots = _slots(tasks, snapshot, convergence.desired, now) if tasks is not None else ()
     replicas = _replicas(slots, parts, phase, config, now)
     done = sum(1 for replica in replicas if replica.step in (ReplicaStep.DONE, ReplicaStep.MONITORING))
     action = "pause" if phase.is_rollback and config.failure_action == "rollback" else config.failure_action
@@ -153,7 +153,7 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
         replicas=replicas,
         tasks_listed=tasks is not None,
         done=done if tasks is not None else convergence.running,
-        desired=convergence.wanted,
+        desired=convergence.desired,
         failures=_failures(replicas, parts),
         allowed=None if action == "continue" else int(config.max_failure_ratio * len(replicas) + 1e-6),
         action=action,

@@ -193,7 +193,7 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
         # The reason for missing replicas is unknown until the tasks are read: until then the alarm is pre-existing and
         # unlisted.
         for about, health in services_health(snapshot, now).items():
-            if health.running < health.wanted and ("replicas", about) not in present:
+            if health.running < health.desired and ("replicas", about) not in present:
                 key = Key(Kind.SERVICE, about)
                 placeholder = Alarm(
                     rule="replicas",

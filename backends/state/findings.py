@@ -203,7 +203,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             suggestions = ["why", "open"]
             why = why_pending(service, s)
             if why is not None and not why.fitting and why.nodes:
-                message = f"{count_of(h.running, h.wanted, 'replicas')}; no suitable node: {why.summary}"
+                message = f"{count_of(h.running, h.desired, 'replicas')}; no suitable node: {why.summary}"
         if h.state in ("failing", "degraded") and service.rollback_may_help:
             suggestions.append("rollback")
             hint = f"roll back to {short_image(service.previous_image)}"
@@ -212,7 +212,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
         if now - s.killed.get(service.id, 0.0) < RECENT:
             message += "; OOM-killed at its memory limit"
         yield Finding(
-            "updates" if h.state == "updating" or (h.state == "degraded" and h.running >= h.wanted) else "replicas",
+            "updates" if h.state == "updating" or (h.state == "degraded" and h.running >= h.desired) else "replicas",
             service.key,
             service.name,
             "warn" if stuck or h.severity == "warn" else "chg" if h.severity == "chg" else "err",

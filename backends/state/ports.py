@@ -106,9 +106,9 @@ def _clash(port: PublishedAt, other: PublishedAt) -> bool:
     return bool(set(port.node_ids) & set(other.node_ids))
 
 
-def _same_address(one: str, other: str) -> bool:
+def _same_address(first: str, other: str) -> bool:
     every = ("", "0.0.0.0", "::")
-    return one in every or other in every or one == other
+    return first in every or other in every or first == other
 
 
 def _claim(p: PublishedAt, nodes: Mapping[str, Node]) -> str:

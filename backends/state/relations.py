@@ -352,6 +352,6 @@ _NODE_NAMES: Memo[dict[str, str]] = Memo()
 
 def node_of(snapshot: Snapshot, key: Key) -> str:
     """Returns the ID of the node of a task or container, even one that is not listed yet; empty if it is unknown."""
-    found = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
-    found = found or next((task for task in snapshot.tasks.values() if task.container_id == key.id), None)
-    return found.node_id if found is not None else ""
+    item = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
+    item = item or next((task for task in snapshot.tasks.values() if task.container_id == key.id), None)
+    return item.node_id if item is not None else ""

@@ -14,7 +14,7 @@ from backends.state.constraints import parse_constraint, satisfies
 from backends.state.severity import Severity, severity
 from backends.state.wording import count_of, duration, listing, plural, short_image, times
 
-#: Window in seconds: a service is failing when fewer tasks run than wanted and one failed within it.
+#: Window in seconds: a service is failing when fewer tasks run than desired and one failed within it.
 FAILURE_WINDOW = 600.0
 #: Old tasks that the engine keeps per replica by default; a replica that keeps failing has had more.
 TASK_HISTORY = 4
@@ -56,7 +56,7 @@ class ServiceHealth(Struct, frozen=True):
     Services whose tasks run to completion may also be ``running`` or ``complete``.
     """
     running: int
-    wanted: int
+    desired: int
     reason: str = ""
     """Explanation, such as ``1 of 4 replicas runs; slots 2, 3 and 4 have failed 17 times in 10 min``."""
     error: str = ""
@@ -82,7 +82,7 @@ class ServiceHealth(Struct, frozen=True):
     @property
     def replicas(self) -> str:
         """Running and desired replicas, e.g. ``3/4``."""
-        return f"{self.running}/{self.wanted}"
+        return f"{self.running}/{self.desired}"
 
 
 def task_word(task: Task, node: Node | None = None) -> str:
@@ -146,7 +146,7 @@ def service_health(
         seen = sum(1 for t in live if _is_desired(t) and getattr(nodes.get(t.node_id), "state", "") != "down")
         if not counts_newer or seen <= running <= seen + lost:
             running = seen
-    wanted = wanted_tasks(service, nodes, tasks)
+    desired = desired_tasks(service, nodes, tasks)
     failed = [t for t in tasks or () if t.failed and _failed_at(t) >= now - FAILURE_WINDOW]
     if failed:
         superseded = _superseded(service, slots)
@@ -161,7 +161,7 @@ def service_health(
     base = ServiceHealth(
         "healthy",
         running,
-        wanted,
+        desired,
         error=error,
         failures=len(failed),
         at_least=at_least,
@@ -179,28 +179,28 @@ def service_health(
         reason = "its stack was stopped" + (f"; starts again with {plural(int(before), 'replica')}" if counted else "")
         reason += f"; {running} still running" if running else ""
         return ServiceHealth("stopped", running, 0, reason, slots=slots)
-    if wanted == 0:
+    if desired == 0:
         if service.mode is Mode.GLOBAL:
             return replace(base, state="pending", reason="no node can run its tasks")
         stopped = "scaled to 0" if not running else f"scaled to 0, {running} still running"
         return replace(base, state="stopped", reason=stopped)
-    count = count_of(running, wanted, "replicas")
+    count = count_of(running, desired, "replicas")
     runs = f"{count} {'runs' if running == 1 else 'run'}"
-    if running < wanted and (done := len(completed_tasks(service, tasks or (), nodes))) and running + done >= wanted:
+    if running < desired and (done := len(completed_tasks(service, tasks or (), nodes))) and running + done >= desired:
         return _one_shot(base, service, done)
     # If older failures were dropped, the oldest remaining one is not the first, and changes with each new failure.
     first = _failed_at(failed[0]) if failed and not at_least else None
-    if running < wanted and failed:
+    if running < desired and failed:
         reason = f"{runs}; {_describe_failures(slots, failed, at_least, nodes)}"
         return replace(base, state="failing", reason=reason, since=first)
     if (loop := exit_loop(service, slots, nodes, now)) is not None:
         reason = f"{runs}; {loop.reason}"
         until = loop.until if until is None else min(loop.until, until)
         return replace(base, state="failing", reason=reason, error=error or EXIT_LOOP_FIX, until=until)
-    if running < wanted and waiting:
+    if running < desired and waiting:
         return _pending(base, count, waiting)
     rollout = service.update.state if service.update else ""
-    finished = running >= wanted and tasks is not None and rollback_left_open(service, tasks, nodes)
+    finished = running >= desired and tasks is not None and rollback_left_open(service, tasks, nodes)
     if service.update and rollout in ("updating", "rollback_started") and not finished:
         return _rollout(base, service, tasks, now)
     if service.update and rollout in ("paused", "rollback_paused"):
@@ -209,7 +209,7 @@ def service_health(
         reason = f"{count}; its {operation} is paused: {update_message or 'the engine gives no reason'}"
         since = service.update.started
         return replace(base, state="degraded", reason=reason, since=since, error=error or update_message)
-    if running < wanted:
+    if running < desired:
         reason = count if tasks is not None else f"{count}; its tasks are not loaded yet"
         changed = max((t.since or t.created or 0.0 for t in tasks or ()), default=None)
         return replace(base, state="starting", reason=reason, since=changed)
@@ -218,7 +218,7 @@ def service_health(
         reason = f"{runs} again; {_describe_failures(slots, failed, at_least, nodes)}"
         until = settles if until is None else min(settles, until)
         return replace(base, state="failing", reason=reason, since=first, until=until)
-    return replace(base, reason=count if running == wanted else f"{running} running, {wanted} desired")
+    return replace(base, reason=count if running == desired else f"{running} running, {desired} desired")
 
 
 class ExitLoop(Struct, frozen=True):
@@ -317,7 +317,7 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
 
 def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth:
     """Returns the health of a service that is short of replicas only because some exited with code 0."""
-    reason = f"{min(done, base.wanted)} of {base.wanted} completed"
+    reason = f"{min(done, base.desired)} of {base.desired} completed"
     scheduled = any(slot.current is not None and slot.current.desired_state == "ready" for slot in base.slots)
     if scheduled:
         reason += f", to run again after {duration(service.restart.delay)}"
@@ -348,7 +348,7 @@ def _pending(base: ServiceHealth, count: str, waiting: Sequence[Task]) -> Servic
     return replace(base, state="pending", reason=f"{count}; {error}", error=error, since=since)
 
 
-def wanted_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[Task] | None) -> int:
+def desired_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[Task] | None) -> int:
     """Returns the number of tasks that a service should have. ``tasks`` is ``None`` if they are not loaded.
 
     For a global service, this counts the nodes that should run a task. The engine's own count (swarmkit's
@@ -420,17 +420,17 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
     else:
         done = sum(1 for t in live if t.image == service.image)
         outcome = f"{'back on' if back else 'on'} {image}"
-    parts = [count_of(done, base.wanted, f"replicas {outcome}")]
+    parts = [count_of(done, base.desired, f"replicas {outcome}")]
     config = service.rollback_config if back else service.update_config
     failures = sum(1 for t in tasks if t.failed and _failed_at(t) >= start)
     if config is not None and config.max_failure_ratio:
-        allowed = int(config.max_failure_ratio * base.wanted)
+        allowed = int(config.max_failure_ratio * base.desired)
         parts.append(f"{plural(failures, 'failure')} ({allowed} allowed)")
     elif failures:
         parts.append(f"{plural(failures, 'failure')} so far")
     elapsed = now - start if start else 0.0
-    if 0 < done < base.wanted and elapsed > 5:
-        parts.append(f"about {duration(elapsed * (base.wanted - done) / done)} left")
+    if 0 < done < base.desired and elapsed > 5:
+        parts.append(f"about {duration(elapsed * (base.desired - done) / done)} left")
     reason = "; ".join(parts)
     return replace(base, state="updating", reason=reason, since=update.started, updated=done, until=now + 2.0)
 
@@ -441,8 +441,8 @@ def _job(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, wa
         done = max(
             done, sum(1 for t in tasks if t.state == "complete" and _is_desired(t) and t.iteration == service.iteration)
         )
-    count = f"{done} of {base.wanted} completed"
-    if base.wanted and done >= base.wanted:
+    count = f"{done} of {base.desired} completed"
+    if base.desired and done >= base.desired:
         return replace(base, state="complete", reason=count)
     if base.failures and not base.running:
         reason = f"{count}; failed {times(base.failures)} in {duration(FAILURE_WINDOW)}"
@@ -451,4 +451,4 @@ def _job(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, wa
         return _pending(base, count, waiting)
     if base.running:
         return replace(base, state="running", reason=f"{count}, {base.running} running")
-    return replace(base, state="starting" if base.wanted else "stopped", reason=count)
+    return replace(base, state="starting" if base.desired else "stopped", reason=count)

@@ -43,9 +43,9 @@ def check(pair: Pair) -> HopOutcome:
 def _faults(pair: Pair) -> Iterator[NetworkFault]:
     inside = pair.view.containers[pair.a.id]
     calls = {
-        (one.remote, one.remote_port): one.process
-        for one in inside.sockets
-        if one.state == "connecting" and one.remote_port
+        (sock.remote, sock.remote_port): sock.process
+        for sock in inside.sockets
+        if sock.state == "connecting" and sock.remote_port
     }
     attempts = pair.evidence.attempts.get(pair.a.name)
     for address, port, tries, accepted, _ in attempts.dialled if attempts is not None else ():

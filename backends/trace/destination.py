@@ -122,9 +122,9 @@ class DestinationFinder:
     async def _resolved(
         self, client: TraceEndpoint, answer: responses.LookupResult, visible: Sequence[DnsName]
     ) -> Destination:
-        found = filter(None, (owners.owner_of(self._snapshot, one, client) for one in answer.addresses))
+        resolved = filter(None, (owners.owner_of(self._snapshot, one, client) for one in answer.addresses))
         keys = sorted(
-            {one.key for one in found if one.key.kind is not Kind.NODE and one.network_id in client.addresses}
+            {one.key for one in resolved if one.key.kind is not Kind.NODE and one.network_id in client.addresses}
         )
         if keys and answer.by != "hosts":
             return self._of_name(client, keys, visible)
@@ -151,9 +151,9 @@ class DestinationFinder:
             end = _only_on(end, network.id)
         answered = {owners.group_of(snapshot, key)[0] for key in keys}
         hidden = {
-            f"{one.owner} on {one.network.name}"
-            for one in visible
-            if owners.group_of(snapshot, one.key)[0] not in answered
+            f"{dns_name.owner} on {dns_name.network.name}"
+            for dns_name in visible
+            if owners.group_of(snapshot, dns_name.key)[0] not in answered
         }
         if self._match is not None and self._match.name == self._name and self._match.key is not None:
             hidden.add(f"the {self._match.key.kind.value} {self._name}")

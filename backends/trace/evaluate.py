@@ -166,9 +166,9 @@ def _between(evidence: Evidence, first: TracedPath, cause: FaultCause) -> list[s
     source_node = next((one.node_id for one in evidence.source.endpoints if one.name == first.source), "")
     target_node = next(
         (
-            one.node_id
-            for one in evidence.target.endpoints
-            if one.name in (first.target, first.target.rpartition(":")[0])
+            endpoint.node_id
+            for endpoint in evidence.target.endpoints
+            if endpoint.name in (first.target, first.target.rpartition(":")[0])
         ),
         "",
     )
@@ -181,10 +181,10 @@ def _between(evidence: Evidence, first: TracedPath, cause: FaultCause) -> list[s
     for id in sorted(running[0] - own, key=lambda id: snapshot.services[id].name if id in snapshot.services else id):
         service = snapshot.services.get(id)
         others = [
-            one.service.name
-            for one in (index.reaches(service) if service else ())
-            if one.service.id in running[1]
-            and (cause is not FaultCause.ENCRYPTION or any(network.encrypted for network in one.networks))
+            reach.service.name
+            for reach in (index.reaches(service) if service else ())
+            if reach.service.id in running[1]
+            and (cause is not FaultCause.ENCRYPTION or any(network.encrypted for network in reach.networks))
         ]
         if service is not None and others:
             links.append(f"{service.name} to {others[0]}")

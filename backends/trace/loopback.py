@@ -76,12 +76,12 @@ async def behind_proxy(
     bound_to = ("", "0.0.0.0", "::", *(("127.0.0.1", "::1") if host == "localhost" else (host,)))
     for container in snapshot.containers.values():
         is_standalone = container.node_id in nodes and container.state in RUNNING and not container.task_id
-        for one in container.ports if is_standalone else ():
-            if (one.host_port, one.protocol) == (port, protocol) and one.host_ip in bound_to:
+        for publication in container.ports if is_standalone else ():
+            if (publication.host_port, publication.protocol) == (port, protocol) and publication.host_ip in bound_to:
                 end = end_of(snapshot, container.key)
                 if not any(network.driver == "bridge" for network in end.networks):
                     end = await _on_bridge(cluster, end.endpoints[0]) or TraceEnd(end.name)
-                return (end, one.container_port) if end.endpoints else None
+                return (end, publication.container_port) if end.endpoints else None
     return None
 
 

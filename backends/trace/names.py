@@ -126,10 +126,10 @@ def _unexpected_fault(
     # A virtual IP is a service's only record, so other addresses are not new tasks that the snapshot still lacks.
     has_virtual = not set(pair.virtual).isdisjoint(answer.addresses)
     unlisted = {
-        one: unlisted_owner(view, service, one)
-        for one, (cause, _) in causes.items()
-        if service is not None and cause is FaultCause.STALE_ENDPOINT and not owner_of(pair.snapshot, one, pair.a)
-        if has_virtual or one in view.past_task_addresses(service.id)
+        address: unlisted_owner(view, service, address)
+        for address, (cause, _) in causes.items()
+        if service is not None and cause is FaultCause.STALE_ENDPOINT and not owner_of(pair.snapshot, address, pair.a)
+        if has_virtual or address in view.past_task_addresses(service.id)
     }
     others |= set(filter(None, unlisted.values()))
     others.discard(pair.target.name)

@@ -336,18 +336,18 @@ def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
     if fate is None or fate.only_pings:
         why = "a firewall rule stops only pings" if fate is not None else "the loss was not confirmed"
         return unknown(SIZE, f"a ping of {size} bytes was lost, but {why}")
-    found, seen = pair.lost(fate), fate.seen
-    if found is not None and fate.certain:
-        fault = replace(found, cause=FaultCause.MTU, message=message, evidence=(found.message, *found.evidence))
-        if found.cause not in (FaultCause.MTU, FaultCause.FIREWALL, FaultCause.VXLAN_BLOCKED):
-            fault = replace(found, message=f"Packets of {size} bytes are lost, but small ones arrive. {found.message}")
+    loss, seen = pair.lost(fate), fate.seen
+    if loss is not None and fate.certain:
+        fault = replace(loss, cause=FaultCause.MTU, message=message, evidence=(loss.message, *loss.evidence))
+        if loss.cause not in (FaultCause.MTU, FaultCause.FIREWALL, FaultCause.VXLAN_BLOCKED):
+            fault = replace(loss, message=f"Packets of {size} bytes are lost, but small ones arrive. {loss.message}")
         return failed(SIZE, fault, f"{size} bytes: timed out", *seen)
     if receiver is None and largest < _SMALLEST_MTU:
         return unknown(SIZE, f"{name} does not respond to pings of over {largest} bytes, as some hosts do not")
     nodes = dict.fromkeys(one.node_id for one in (test.sender, receiver) if one is not None)
     network = next((one for one in pair.networks[:1] if one.driver == "overlay"), None)
     hint = "raise the MTU between the hosts, or use a network with a smaller one"
-    details = (found.message if found is not None else "", *between.mtu_evidence(view, nodes), hint)
+    details = (loss.message if loss is not None else "", *between.mtu_evidence(view, nodes), hint)
     fault = pair.fault(FaultCause.MTU, message, "", "", *details)
     fault = between.with_mtu_fix(view, fault, nodes, network, size, largest)
     if not fault.fix and network is None:

@@ -86,14 +86,14 @@ async def trace(
 
 
 def _grouped(
-    source: TraceEnd, replicas: Sequence[TraceEndpoint], found: Sequence[Destination]
+    source: TraceEnd, replicas: Sequence[TraceEndpoint], destinations: Sequence[Destination]
 ) -> list[tuple[TraceEnd, Destination]]:
     """Splits the source by destination: ``host.docker.internal`` is another node for each replica."""
-    distinct = [one for index, one in enumerate(found) if one not in found[:index]]
+    distinct = [one for index, one in enumerate(destinations) if one not in destinations[:index]]
     if len(distinct) == 1:
         return [(source, distinct[0])]
     return [
-        (replace(source, endpoints=tuple(a for a, its in zip(replicas, found, strict=True) if its == one)), one)
+        (replace(source, endpoints=tuple(a for a, its in zip(replicas, destinations, strict=True) if its == one)), one)
         for one in distinct
     ]
 

@@ -100,14 +100,14 @@ def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -
     own = f"{source.name} is on {listing([one.name for one in source.networks]) or 'no network'}"
     if elsewhere:
         stack = source.service.stack if source.service is not None else ""
-        found = min(elsewhere, key=lambda one: not (stack and one.owner.startswith(f"{stack}_")))
+        closest = min(elsewhere, key=lambda one: not (stack and one.owner.startswith(f"{stack}_")))
         networks = listing(sorted({one.network.name for one in elsewhere}))
         message = f"{start}: the name exists only on {networks}, and {source.name} is not attached there."
-        shared = [one.name for one in end_of(pair.snapshot, found.key).networks if one.id in client.addresses]
-        instead = f"on {listing(shared)}, its name is {found.owner}" if shared else ""
+        shared = [one.name for one in end_of(pair.snapshot, closest.key).networks if one.id in client.addresses]
+        instead = f"on {listing(shared)}, its name is {closest.owner}" if shared else ""
         holders = dict.fromkeys(f"{one.owner} has this name on {one.network.name}" for one in elsewhere)
-        is_clear = len({one.key for one in elsewhere}) == 1 or found.owner.startswith(f"{stack}_")
-        return message, *(_attach(pair, found) if is_clear else ("", "")), *list(holders)[:4], instead, own
+        is_clear = len({one.key for one in elsewhere}) == 1 or closest.owner.startswith(f"{stack}_")
+        return message, *(_attach(pair, closest) if is_clear else ("", "")), *list(holders)[:4], instead, own
     if near is None:
         return f"{start}: nothing on its networks has this name.", "", "", own
     suggestion = _spelling(near, name)
@@ -117,9 +117,9 @@ def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -
     return f"{start}. Did you mean {suggestion}?", "", "", hint
 
 
-def _attach(pair: Pair, found: DnsName) -> tuple[str, str]:
-    """Returns the command that attaches the client to the network of ``found``, and the node to run it on."""
-    service, network = pair.evidence.source.service, found.network
+def _attach(pair: Pair, dns_name: DnsName) -> tuple[str, str]:
+    """Returns the command that attaches the client to the network of ``dns_name``, and the node to run it on."""
+    service, network = pair.evidence.source.service, dns_name.network
     if service is not None and network.is_swarm:
         return command_line("docker service update --network-add", network.name, service.name), ""
     if service is None and (network.attachable or network.node_id == pair.a.node_id):

@@ -93,9 +93,9 @@ class Owners:
             self._ports[port.port, port.protocol].append(port)
         #: (node ID, group, container port) of the ports that a node forwards to containers.
         self.forwarded = {
-            (node_id, one.service_id or one.container_id[:ID_LENGTH], one.target)
-            for one in self._relations.ports
-            for node_id in one.node_ids
+            (node_id, publication.service_id or publication.container_id[:ID_LENGTH], publication.target)
+            for publication in self._relations.ports
+            for node_id in publication.node_ids
         }
         self._members: dict[tuple[str, str], Member | None] = {}
         self._owners: dict[tuple[str, str], Owner] = {}

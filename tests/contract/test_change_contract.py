@@ -125,7 +125,7 @@ async def test_pasted_service_create_converges(bench: Bench) -> None:
     )
     # THEN it runs as specified
     assert convergence.progress is ConvergenceState.CONVERGED
-    assert convergence.running == convergence.wanted == 1
+    assert convergence.running == convergence.desired == 1
     spec = bench.spec("seed1")
     assert spec["EndpointSpec"]["Ports"][0]["PublishedPort"] == 8101
     network = next(n for n in bench.cluster.snapshot.networks.values() if n.name == "seednet")

@@ -109,10 +109,10 @@ def test_the_doctors_fix_works_and_survives_a_reload(swarm: Lab, node: str, faul
     shell(swarm, node, f"PLAIN={swarm.manager.address} UFW={swarm.nodes['ufw'].address}; {fault}")
     try:
         # WHEN the doctor's fixes are run
-        found = [one for one in findings(swarm) if one["fix"]]
-        assert {one["fix_on"] for one in found} == {node}, found
-        assert any(one["fix"].startswith(fix) for one in found), found
-        for command in dict.fromkeys(one["fix"] for one in found):
+        fixable = [one for one in findings(swarm) if one["fix"]]
+        assert {one["fix_on"] for one in fixable} == {node}, fixable
+        assert any(one["fix"].startswith(fix) for one in fixable), fixable
+        for command in dict.fromkeys(one["fix"] for one in fixable):
             shell(swarm, node, command)
         # THEN it finds nothing, also after a reload
         wait_for(lambda: not findings(swarm), "a healthy swarm", 90)

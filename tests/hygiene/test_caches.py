@@ -60,11 +60,11 @@ def process_wide_state(source: str) -> set[str]:
     tree = ast.parse(source)
     variables = dict(_assigned(tree.body))
     functions = list(_functions(tree))
-    found = {name for function in functions for name in _modified(function) if name in variables}
+    shared = {name for function in functions for name in _modified(function) if name in variables}
     for function in functions:
         cached = any(re.match(r"(functools\.)?(lru_)?cache\b", ast.unparse(one)) for one in function.decorator_list)
         if cached and _STATE_TYPES.search(ast.unparse(function.args)):
-            found.add(function.name)
+            shared.add(function.name)
     # Instances of the module's own classes whose methods take a snapshot and store something.
     stateful = {
         node.name
@@ -75,7 +75,7 @@ def process_wide_state(source: str) -> set[str]:
         if any(isinstance(one, ast.Attribute) and isinstance(one.ctx, ast.Store) for one in ast.walk(method))
     }
     calls = {name: ast.unparse(value.func) for name, value in variables.items() if isinstance(value, ast.Call)}
-    return found | {name for name, called in calls.items() if called in stateful}
+    return shared | {name for name, called in calls.items() if called in stateful}
 
 
 def test_no_module_keeps_a_clusters_data() -> None:

@@ -13,7 +13,7 @@ from backends.change.verbs import verb_named
 from tests.unit.forms.support import make
 from tui.actions.keys.modes import MODES
 from tui.actions.registry import ACTIONS
-from tui.forms.draw import about_rows, field_rows
+from tui.forms.draw import field_rows, help_rows
 from tui.forms.fields import all_fields, arguments
 from tui.forms.registry import BY_SUBCOMMAND, FORMS, form, sent_as
 from tui.screens.own_keys import OwnKeysPage
@@ -45,22 +45,22 @@ def test_form_messages_refer_to_existing_fields(name: str) -> None:
     assert not spec.first or spec.first in fields
     assert spec.hidden <= set(spec.verb.table)
     # AND every needed argument can be filled in on the first page
-    needed = {field.name for field in arguments(spec) if field.required and not field.spec.fixed}
+    needed = {field.name for field in arguments(spec) if field.required and not field.spec.read_only_reason}
     assert needed <= set(spec.essentials)
 
 
 @pytest.mark.parametrize("name", list(FORMS))
 def test_every_flag_is_drawn_and_explained(name: str) -> None:
     # GIVEN a form, wide enough for its labels
-    made = make(name)
-    for number, group in enumerate(made.groups):
+    form = make(name)
+    for number, group in enumerate(form.groups):
         # WHEN each of its pages is drawn
-        made.open_page(number)
-        shown = [plain(row) for row in field_rows(made, 120, roomy=True).lines]
+        form.open_page(number)
+        shown = [plain(row) for row in field_rows(form, 120, roomy=True).lines]
         for field in group.fields:
             # THEN it shows each field, and one key shows the field's flag and docker's help text
             assert any(field.label in row for row in shown), field.name
-            told = " ".join(plain(row) for row in about_rows(made, field, 400))
+            told = " ".join(plain(row) for row in help_rows(form, field, 400))
             if field.flag is not None:
                 assert field.flag.display_name in told
                 assert field.flag.help in told

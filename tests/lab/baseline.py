@@ -65,9 +65,9 @@ class Baseline:
 
     def _swarm_ids(self, kind: str) -> set[str]:
         return {
-            one.get("ID") or one["Id"]
-            for one in self._list(kind)
-            if one.get("Scope", "swarm") == "swarm" and not one.get("Ingress")
+            item.get("ID") or item["Id"]
+            for item in self._list(kind)
+            if item.get("Scope", "swarm") == "swarm" and not item.get("Ingress")
         }
 
     def _update(self, kind: str, current: Any, spec: Any) -> None:

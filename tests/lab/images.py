@@ -79,10 +79,10 @@ class Layer:
         return buffer.getvalue()
 
     def _all_folders(self) -> set[str]:
-        found = set(self.folders)
+        folders = set(self.folders)
         for name in [*self.files, *self.links, *self.folders]:
-            found |= {str(parent) for parent in Path(name).parents} - {"."}
-        return found
+            folders |= {str(parent) for parent in Path(name).parents} - {"."}
+        return folders
 
 
 @dataclass

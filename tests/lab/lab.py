@@ -178,13 +178,13 @@ def reap_orphans() -> None:
 
 def leftovers(name: str) -> list[str]:
     """Everything that there is of a lab, for people and tests to read."""
-    found = [f"process {pid}" for pid in processes.anchors(name)]
-    found += [f"cgroup {path}" for path in cgroups.remains(f"/dnet-lab/{name}")]
+    remains = [f"process {pid}" for pid in processes.anchors(name)]
+    remains += [f"cgroup {path}" for path in cgroups.remains(f"/dnet-lab/{name}")]
     folder = base_folder() / name
-    found += [f"folder {folder}"] if folder.exists() else []
+    remains += [f"folder {folder}"] if folder.exists() else []
     mounts = Path("/proc/self/mountinfo").read_text().splitlines()
-    found += [f"mount {line}" for line in mounts if f"{folder}/" in line]
-    return found
+    remains += [f"mount {line}" for line in mounts if f"{folder}/" in line]
+    return remains
 
 
 def _start(spec: LabSpec, owner: int | None, archives: Sequence[Path]) -> Lab:
@@ -288,7 +288,7 @@ def _remove(name: str) -> bool:
     Its first processes are found by their mark and by the numbers in its state;
     with them ends whoever is in their namespaces (a shell, an nsenter).
     """
-    found = bool(leftovers(name))
+    had_leftovers = bool(leftovers(name))
     state = states.load(name)
     first = set(processes.anchors(name))
     if state:
@@ -299,7 +299,7 @@ def _remove(name: str) -> bool:
     processes.end(first | set(processes.inhabitants(processes.namespaces(first))))
     cgroups.remove(f"/dnet-lab/{name}")
     states.delete_folder(name)
-    return found
+    return had_leftovers
 
 
 def _at_once(function: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:

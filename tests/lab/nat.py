@@ -62,17 +62,17 @@ def wanted(services: Sequence[Any], tasks: Sequence[Any], ingress: str) -> Wante
         for attachment in task.get("NetworksAttachments") or ():
             key = task["ServiceID"], attachment["Network"]["ID"]
             addresses[key] += [address.partition("/")[0] for address in attachment["Addresses"]]
-    found = Wanted()
+    expected = Wanted()
     for service in services:
         endpoint = service.get("Endpoint", {})
         for virtual in endpoint.get("VirtualIPs") or ():
             if virtual["NetworkID"] != ingress and (targets := addresses[service["ID"], virtual["NetworkID"]]):
-                found.virtual[virtual["Addr"].partition("/")[0]] = tuple(sorted(targets))
+                expected.virtual[virtual["Addr"].partition("/")[0]] = tuple(sorted(targets))
         for port in endpoint.get("Ports") or ():
             if port.get("PublishMode") == "ingress" and (targets := addresses[service["ID"], ingress]):
-                found.published.append(Published(port["Protocol"], port["PublishedPort"], tuple(sorted(targets))))
-    found.published.sort(key=lambda one: (one.protocol, one.port))
-    return found
+                expected.published.append(Published(port["Protocol"], port["PublishedPort"], tuple(sorted(targets))))
+    expected.published.sort(key=lambda one: (one.protocol, one.port))
+    return expected
 
 
 def spread(match: str, targets: Sequence[str], port: int = 0) -> list[str]:
@@ -107,13 +107,13 @@ def on_node(plan: Wanted, sandbox: str) -> list[str]:
 def table(rules: Iterable[str], jumps: Iterable[str]) -> str:
     """A script that replaces the rules of our chain, and sees that the others lead to it."""
     text = "\n".join(["*nat", f":{CHAIN} - [0:0]", *rules, "COMMIT", ""])
-    made = [f"printf %s {shlex.quote(text)} | iptables-restore -w --noflush"]
+    commands = [f"printf %s {shlex.quote(text)} | iptables-restore -w --noflush"]
     for jump in jumps:
         chain, _, match = jump.partition(" ")
-        made.append(
+        commands.append(
             f"{{ iptables -w -t nat -C {chain} {match} 2>/dev/null || iptables -w -t nat -I {chain} {match}; }}"
         )
-    return " && ".join(made)
+    return " && ".join(commands)
 
 
 @dataclass

@@ -61,11 +61,11 @@ def namespaces(pids: Iterable[int]) -> set[str]:
 def inhabitants(spaces: set[str]) -> list[int]:
     """All processes that live in any of these namespaces. Raises ``RuntimeError`` where a process that we descend
     from is among them, and is no anchor (one may start what takes its lab down): those are not a lab's."""
-    found = [pid for pid in _all_pids() if not spaces.isdisjoint(_namespaces_of(pid))]
-    ours = _ancestry().intersection(found).difference({os.getpid()}, (pid for pid, _, _ in _marked()))
+    pids = [pid for pid in _all_pids() if not spaces.isdisjoint(_namespaces_of(pid))]
+    ours = _ancestry().intersection(pids).difference({os.getpid()}, (pid for pid, _, _ in _marked()))
     if ours:
         raise RuntimeError(f"the namespaces {sorted(spaces)} are those of our own processes {sorted(ours)}")
-    return found
+    return pids
 
 
 def end(pids: Iterable[int], seconds: float = 60.0) -> None:
@@ -92,11 +92,11 @@ def _marked() -> Iterator[tuple[int, str, frozenset[str]]]:
     folder of any other is not seen from here, so that one looks abandoned which is not."""
     own = set(_namespaces_of(os.getpid(), ("mnt",)))
     for pid in _all_pids():
-        found = _environment(pid)
-        if ANCHOR_VARIABLE in found:
-            words = frozenset(found.get(HOME_VARIABLE, "").split(","))
+        environment = _environment(pid)
+        if ANCHOR_VARIABLE in environment:
+            words = frozenset(environment.get(HOME_VARIABLE, "").split(","))
             if own <= words:
-                yield pid, found[ANCHOR_VARIABLE], words
+                yield pid, environment[ANCHOR_VARIABLE], words
 
 
 def _environment(pid: int) -> dict[str, str]:
@@ -111,20 +111,20 @@ def _environment(pid: int) -> dict[str, str]:
 
 def _ancestry() -> set[int]:
     """We, our parent, its parent and so on, as far as they are seen."""
-    found: set[int] = set()
+    ancestors: set[int] = set()
     pid = os.getpid()
-    while pid > 0 and pid not in found:
-        found.add(pid)
+    while pid > 0 and pid not in ancestors:
+        ancestors.add(pid)
         try:
             pid = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
         except OSError:
             break
-    return found
+    return ancestors
 
 
 def _namespaces_of(pid: int, kinds: Sequence[str] = _NAMESPACES) -> list[str]:
-    found = []
+    spaces = []
     for kind in kinds:
         with contextlib.suppress(OSError):
-            found.append(os.readlink(f"/proc/{pid}/ns/{kind}"))
-    return found
+            spaces.append(os.readlink(f"/proc/{pid}/ns/{kind}"))
+    return spaces

@@ -76,16 +76,16 @@ def running_helpers(node: LabNode) -> list[Any]:
 def inventory(lab: Lab) -> set[str]:
     """Names all objects of the swarm and of each node, apart from the containers of the user's own services."""
     kinds = ("services", "configs", "secrets")
-    found = {f"{kind} {one['Spec']['Name']}" for kind in kinds for one in listing(lab.manager, f"/{kind}")}
+    objects = {f"{kind} {one['Spec']['Name']}" for kind in kinds for one in listing(lab.manager, f"/{kind}")}
     for node in lab.engines:
         here = [f"network {one['Name']}" for one in listing(node, "/networks")]
         here += [f"image {one['Id']}" for one in listing(node, "/images/json?all=1")]
         here += [f"volume {one['Name']}" for one in listing(node, "/volumes")["Volumes"] or ()]
-        for one in listing(node, "/containers/json?all=1"):
-            if HELPER in one["Labels"] or "com.docker.swarm.task.id" not in one["Labels"]:
-                here.append(f"container {one['Names']}")
-        found |= {f"{name} on {node.name}" for name in here}
-    return found
+        for container in listing(node, "/containers/json?all=1"):
+            if HELPER in container["Labels"] or "com.docker.swarm.task.id" not in container["Labels"]:
+                here.append(f"container {container['Names']}")
+        objects |= {f"{name} on {node.name}" for name in here}
+    return objects
 
 
 def assert_nothing_added(lab: Lab, before: set[str], since: float | None = None) -> None:

@@ -74,13 +74,13 @@ _HEALTH = {
 
 def missing() -> list[str]:
     """Programs that are not on this machine and are needed."""
-    found = []
+    absent = []
     for program in ("php", "mariadbd", "mariadb"):
         try:
             which(program)
         except FileNotFoundError:
-            found.append(program)
-    return found
+            absent.append(program)
+    return absent
 
 
 def archive() -> Path:

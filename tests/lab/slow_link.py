@@ -35,10 +35,10 @@ _TUNSETIFF, _TUN_WITHOUT_HEADER = 0x400454CA, 0x1001
 def slow_link(near: LabNode, far: LabNode, rate: int = RATE) -> Iterator[None]:
     """Joins two nodes; ``near`` reaches ``far`` at ``FAR``."""
     ended = threading.Event()
-    with _device(near, NEAR, FAR) as one, _device(far, FAR, NEAR) as other:
+    with _device(near, NEAR, FAR) as near_device, _device(far, FAR, NEAR) as other:
         threads = [
             threading.Thread(target=_carry, args=(*direction, rate, ended))
-            for direction in ((one, other), (other, one))
+            for direction in ((near_device, other), (other, near_device))
         ]
         for thread in threads:
             thread.start()

@@ -60,18 +60,18 @@ async def opened(
     Without ``keys``, the user has no ``~/.ssh``."""
     node = start or lab.manager
     home = node.folder / ("root/upper" if keys else "root")
-    made = Machines(sudo=sudo)
-    made.resolver = TargetResolver(
+    machines = Machines(sudo=sudo)
+    machines.resolver = TargetResolver(
         SshConfig(home=home, file=home / ".ssh/config", program=""), mappings=mappings, environ={}
     )
     spec = EndpointSpec(url or f"unix://{node.socket}", origin="the test")
-    engine = engine_for(made.primary_link(spec))
-    cluster = SwarmCluster(engine, logins=made, engine_for=engine_for, interest=interest, relay=relay)
+    engine = engine_for(machines.primary_link(spec))
+    cluster = SwarmCluster(engine, logins=machines, engine_for=engine_for, interest=interest, relay=relay)
     with on_machine(node):
         cluster.watch(interest)
         await cluster.start()
         try:
-            yield cluster, made
+            yield cluster, machines
         finally:
             await cluster.aclose()
 

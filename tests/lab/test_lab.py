@@ -218,9 +218,9 @@ def test_host_namespaces_are_never_attributed_to_a_lab() -> None:
             wait_for(lambda: bool(processes.namespaces([anchor.pid])), "its own network", TIMEOUT)
             # THEN it is found, and only what it made counts, whatever can be read of process 1
             assert processes.anchors("machine-own") == [anchor.pid]
-            made = processes.namespaces([anchor.pid])
-            assert made == {os.readlink(f"/proc/{anchor.pid}/ns/net")}
-            assert processes.inhabitants(made) == [anchor.pid]
+            spaces = processes.namespaces([anchor.pid])
+            assert spaces == {os.readlink(f"/proc/{anchor.pid}/ns/net")}
+            assert processes.inhabitants(spaces) == [anchor.pid]
         finally:
             anchor.kill()
     # WHEN the machine's own are asked about all the same THEN nobody is given to be ended

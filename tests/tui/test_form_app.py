@@ -544,7 +544,7 @@ async def test_edit_draft_is_applied_on_top_of_the_current_spec(tmp_path: Path) 
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         app.workspace.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
-        await until(pilot, lambda: page(app).form is not None and page(app).form.gathered.original is not None)
+        await until(pilot, lambda: page(app).form is not None and page(app).form.fetched.original is not None)
         page(app).form.set("IMAGE", ("shop/web:2",))
         await pilot.press("end")
     # WHEN someone scaled it meanwhile, and the edit is opened in another run

@@ -461,11 +461,11 @@ def test_alias_of_a_standalone_container_is_no_stale_record(bench):
     try:
         run_steps(bench, (W, "box xb --network back --network-alias db"))
         time.sleep(SETTLE_TIME + 1)
-        found, report = findings(bench), trace(bench, _DB)
+        causes, report = findings(bench), trace(bench, _DB)
     finally:
         run_steps(bench, (W, "docker rm -f xb"))
-    assert "stale-endpoint" not in found, found
-    assert f"a container on {W}" in found["ambiguous-name"]["message"], found
+    assert "stale-endpoint" not in causes, causes
+    assert f"a container on {W}" in causes["ambiguous-name"]["message"], causes
     assert (report["cause"], report["fix"]) == ("ambiguous-name", ""), report
 
 

@@ -35,10 +35,12 @@ def swarm() -> Iterator[Lab]:
 
 def _inventory(lab: Lab) -> list[str]:
     """Returns everything that carries one of dnet-tui's labels."""
-    found = [lab.manager.docker(kind, "ls", "-qf", "label=dnet-tui.relay") for kind in ("service", "config", "network")]
+    objects = [
+        lab.manager.docker(kind, "ls", "-qf", "label=dnet-tui.relay") for kind in ("service", "config", "network")
+    ]
     for node in lab.engines:
-        found += [node.docker(kind, "ls", "-aqf", "label=dnet-tui.helper") for kind in ("container", "image")]
-    return "".join(found).split()
+        objects += [node.docker(kind, "ls", "-aqf", "label=dnet-tui.helper") for kind in ("container", "image")]
+    return "".join(objects).split()
 
 
 def test_doctor_names_the_firewalls_by_one_shot_tasks(swarm: Lab) -> None:

@@ -85,11 +85,11 @@ class GoToFound(Struct, frozen=True):
         return found if isinstance(found, str) else True
 
     def __call__(self, context: ActionContext) -> None:
-        found = self.locate(context, context.targets[0])
-        if isinstance(found, str):
-            context.ui.show_message(found, bad=True)
+        located = self.locate(context, context.targets[0])
+        if isinstance(located, str):
+            context.ui.show_message(located, bad=True)
         else:
-            context.ui.go(found)
+            context.ui.go(located)
 
 
 def with_arguments(

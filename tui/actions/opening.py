@@ -13,7 +13,7 @@ from msgspec import Struct
 from backends.model import Container, Key, Kind, LinkState, Mode, Snapshot, Task
 from backends.state.evaluation import listed_tasks
 from backends.state.relations import relations
-from backends.state.service_health import restarts_immediately, wanted_tasks
+from backends.state.service_health import desired_tasks, restarts_immediately
 from tui.actions.handlers import GoToFound
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
@@ -206,7 +206,7 @@ def _lacks_replicas(context: ActionContext) -> Applies:
         return "the service no longer exists"
     tasks = relations(context.snapshot).tasks_of(service.id)
     failed = any(task.failed or (task.state == "complete" and restarts_immediately(service)) for task in tasks)
-    desired = wanted_tasks(service, context.snapshot.nodes, listed_tasks(service, context.snapshot))
+    desired = desired_tasks(service, context.snapshot.nodes, listed_tasks(service, context.snapshot))
     if service.has_counts and service.running >= desired and not failed:
         if not desired:
             # A global service that no node can run is a finding, and why explains it.

@@ -147,8 +147,8 @@ class AlarmWatcher:
         self._more = (self._more if unread else 0) + len(combined) - len(self._unread)
         action = "go to it" if len(self._unread) == 1 else "show all"
         listed = self._workspace.labelled(_format_alarms(self._unread, self._more))
-        tone = "err" if any(one.severity == "err" for one in self._unread) else "warn"
-        toast.show_alarms(self._workspace, listed + (f"   {key} {action}" if key else "   :alarms"), tone)
+        style = "err" if any(one.severity == "err" for one in self._unread) else "warn"
+        toast.show_alarms(self._workspace, listed + (f"   {key} {action}" if key else "   :alarms"), style)
 
     async def _run(self, alarm: Alarm) -> None:
         """Runs the user's alarm command without a shell, passing the alarm as JSON on stdin.

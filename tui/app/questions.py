@@ -105,7 +105,7 @@ class UnknownHostKeyDialog(QuestionDialog):
     """Asks whether to trust an unknown SSH host key, and shows its fingerprint. Cancel is the default."""
 
     docked = False
-    tone = "warn"
+    border_color = "warn"
     confirm_act, confirm_label = "trust", "trust"
 
     def note(self) -> str:
@@ -140,7 +140,7 @@ class HostKeysDialog(Dialog):
 
     def __init__(self, workspace: Workspace, node: Node) -> None:
         self._workspace, self._node = workspace, node
-        self.tone = "err" if self._changed is not None else "accent"
+        self.border_color = "err" if self._changed is not None else "accent"
 
     @property
     def _changed(self) -> HostKeyChanged | None:

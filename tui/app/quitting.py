@@ -29,16 +29,16 @@ def confirm_leaving(
     sent: list[str] = []
     dropped: list[str] = []
     running: list[str] = []
-    for one in ending:
-        for shell in one.shells.open:
+    for closing in ending:
+        for shell in closing.shells.open:
             if shell.is_in_use:
                 fate = "will be closed" if shell.one_off is None else "will be closed, and the copy removed"
-                running.append(one.labelled(f"The shell {shell.target.where} {fate}."))
-        own_sent, own_dropped = _unfinished(one)
-        if not (quitting and one.on_screen) and one.forward_count:
-            running.append(one.labelled(f"{plural(one.forward_count, 'port forward')} will be stopped."))
-        sent += map(one.labelled, own_sent) if quitting else own_sent
-        dropped += map(one.labelled, own_dropped) if quitting else own_dropped
+                running.append(closing.labelled(f"The shell {shell.target.where} {fate}."))
+        own_sent, own_dropped = _unfinished(closing)
+        if not (quitting and closing.on_screen) and closing.forward_count:
+            running.append(closing.labelled(f"{plural(closing.forward_count, 'port forward')} will be stopped."))
+        sent += map(closing.labelled, own_sent) if quitting else own_sent
+        dropped += map(closing.labelled, own_dropped) if quitting else own_dropped
     if not (sent or dropped or running):
         leave()
         return
@@ -59,9 +59,9 @@ def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
     if not workspace.on_screen:
         unanswered += filter(None, (workspace.prompt_pane.prompt, workspace.dialog.content))
     dropped += [
-        f"{one.title().rstrip('?')}: awaiting confirmation; nothing was sent."
-        for one in unanswered
-        if one not in workspace.active_changes.planned
+        f"{confirmation.title().rstrip('?')}: awaiting confirmation; nothing was sent."
+        for confirmation in unanswered
+        if confirmation not in workspace.active_changes.planned
     ]
     return sent, dropped
 

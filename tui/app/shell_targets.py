@@ -75,9 +75,9 @@ async def _replacement(workspace: Workspace, target: ShellTarget, *, is_gone: bo
     cluster, service = workspace.cluster, Key(Kind.SERVICE, target.service_id)
 
     def replicas() -> list[ExecTarget]:
-        found = exec_targets(cluster.snapshot, service, can_connect=True)
+        targets = exec_targets(cluster.snapshot, service, can_connect=True)
         old = (target.key.id, target.task_id or None) if is_gone else ()
-        return [] if isinstance(found, str) else [r for r in found if r.key.id not in old and r.task_id not in old]
+        return [] if isinstance(targets, str) else [r for r in targets if r.key.id not in old and r.task_id not in old]
 
     def is_settled() -> bool:
         related = relations(cluster.snapshot)

@@ -41,7 +41,7 @@ class Toast(Widget):
         self._main = screen
         self.messages: tuple[ToastMessage, ...] = ()
         self._rows: list[Line] = []
-        self._tone = "err"
+        self._color = "err"
         self._since = -math.inf
         self.dismissed: tuple[ToastMessage, ...] = ()
         """The messages that the last key press dismissed."""
@@ -50,27 +50,27 @@ class Toast(Widget):
     def text(self) -> str:
         return "\n".join(message.text for message in self.messages)
 
-    def show_message(self, text: str, tone: str = "err") -> None:
+    def show_message(self, text: str, color: str = "err") -> None:
         """Replaces all messages."""
-        self._show(tone, ToastMessage(text))
+        self._show(color, ToastMessage(text))
 
-    def add(self, text: str, tone: str = "err") -> None:
+    def add(self, text: str, color: str = "err") -> None:
         """Adds a message to those that the toast already shows. Errors come first, then the newest messages."""
         if any(message.text.startswith(text) for message in self.messages):
-            self._show("err" if tone == "err" else self._tone, *self.messages)
-        elif self.messages and self._tone == "err" != tone:
+            self._show("err" if color == "err" else self._color, *self.messages)
+        elif self.messages and self._color == "err" != color:
             self._show("err", *self.messages, ToastMessage(text))
         else:
-            self._show(tone, ToastMessage(text), *self.messages)
+            self._show(color, ToastMessage(text), *self.messages)
 
-    def show_alarms(self, workspace: Workspace, text: str, tone: str) -> None:
+    def show_alarms(self, workspace: Workspace, text: str, color: str) -> None:
         """Shows a cluster's alarms below the other messages, in place of its earlier alarms."""
         others = [message for message in self.messages if message.alarms_of is not workspace]
-        self._show("err" if others else tone, *others, ToastMessage(text, workspace))
+        self._show("err" if others else color, *others, ToastMessage(text, workspace))
 
-    def _show(self, tone: str, *messages: ToastMessage) -> None:
+    def _show(self, color: str, *messages: ToastMessage) -> None:
         """Messages that are set before the toast is mounted are shown after mounting."""
-        self.messages, self._tone = messages, tone
+        self.messages, self._color = messages, color
         self.display = True
         if self.is_attached:
             self._since = self._clock.now()
@@ -120,4 +120,4 @@ class Toast(Widget):
     def render_line(self, y: int) -> Strip:
         painter = painter_of(self)
         row = self._rows[y] if y < len(self._rows) else ()
-        return painter.strip((("▌", self._tone), (" ", ""), *row), self.size.width, "on_raised")
+        return painter.strip((("▌", self._color), (" ", ""), *row), self.size.width, "on_raised")

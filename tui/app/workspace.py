@@ -625,9 +625,9 @@ class Workspace:
         alone = (len(self.app.clusters.all) == 1 or self.is_replay) and self.on_screen
         return text if alone else f"{self.session.context}: {text}"
 
-    def show_toast(self, text: str, tone: str = "err", *, replace: bool = False) -> None:
+    def show_toast(self, text: str, style: str = "err", *, replace: bool = False) -> None:
         toast = self.screen.toast
-        (toast.show_message if replace and self.on_screen else toast.add)(self.labelled(text), tone)
+        (toast.show_message if replace and self.on_screen else toast.add)(self.labelled(text), style)
 
     def show_message(self, text: str, *, bad: bool = False) -> None:
         if bad:

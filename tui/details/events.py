@@ -86,9 +86,9 @@ def event_action(event: Event) -> Line:
     action = _SHORT.get(action, action)
     if event.source is EventSource.GAP:
         return ((f"{sym('look')} gap", "warn"),)
-    tone = event.severity if event.severity in _SYMBOLS else ""
-    if tone:
-        return ((f"{sym(_SYMBOLS[tone])} {action}", tone),)
+    style = event.severity if event.severity in _SYMBOLS else ""
+    if style:
+        return ((f"{sym(_SYMBOLS[style])} {action}", style),)
     symbol = sym("ended") if action in _ENDS else " "
     return ((f"{symbol} {action}", "muted"),)
 

@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 def result_lines(result: FixResult, ctx: RenderContext, cells: int, max_output: int | None = None) -> Sequence[Line]:
     """Renders the exit code, the command, and the last ``max_output`` lines of its output."""
     sheet, output = Sheet(ctx, cells), result.output.splitlines()
-    sign, tone = ("ok", "ok") if result.code == 0 else ("fail", "err")
+    sign, style = ("ok", "ok") if result.code == 0 else ("fail", "err")
     if result.started and result.code is None:
-        sign, tone = "unknown", "warn"
-    sheet.text((f"{sym(sign)} ", tone), result.summary, hang=2)
+        sign, style = "unknown", "warn"
+    sheet.text((f"{sym(sign)} ", style), result.summary, hang=2)
     sheet.verbatim(f"# {redacted_text(result.fix.command)}", "muted", indent=2)
     if max_output is not None and len(output) > max_output:
         sheet.note(f"{len(output) - max_output} earlier lines are not shown; see :journal", indent=2)

@@ -32,8 +32,8 @@ _FIXED_WIDTH, _NODE_WIDTH = 44, 12
 
 
 def state_symbol(state: NameState) -> Span:
-    name, tone = SIGNS[state]
-    return (sym(name), tone)
+    name, style = SIGNS[state]
+    return (sym(name), style)
 
 
 def resolved_text(row: NameComparison) -> str:

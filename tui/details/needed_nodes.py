@@ -18,9 +18,11 @@ def node_of_container(snapshot: Snapshot, name: str) -> str:
     Empty for any other name, since every node may have a container with it.
     """
     containers, tasks = snapshot.containers.values(), snapshot.tasks.values()
-    found = {one.node_id for one in containers if _is_id(name, one.id) or (one.task_id and one.name == name)}
-    found |= {one.node_id for one in tasks if _is_id(name, one.container_id) or _container_name(snapshot, one) == name}
-    return found.pop() if len(found) == 1 else ""
+    node_ids = {one.node_id for one in containers if _is_id(name, one.id) or (one.task_id and one.name == name)}
+    node_ids |= {
+        one.node_id for one in tasks if _is_id(name, one.container_id) or _container_name(snapshot, one) == name
+    }
+    return node_ids.pop() if len(node_ids) == 1 else ""
 
 
 def nodes_of_service(snapshot: Snapshot, service_id: str) -> frozenset[str]:

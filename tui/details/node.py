@@ -169,8 +169,8 @@ def _reservations(sheet: Sheet, node: Node) -> None:
         ("cpu", cpus, node.nano_cpus, f"{cpus / 1e9:g} of {node.nano_cpus / 1e9:g} reserved"),
         ("memory", memory, node.memory, f"{size(memory)} of {size(node.memory)}"),
     ):
-        tone = "warn" if total and used / total >= 0.9 else ""
-        sheet.fact(label, gauge(used, total, bar, tone), f"  {text}")
+        style = "warn" if total and used / total >= 0.9 else ""
+        sheet.fact(label, gauge(used, total, bar, style), f"  {text}")
 
 
 def _plugins(sheet: Sheet, node: Node) -> None:

@@ -137,9 +137,9 @@ def _quorum(change: QuorumChange, cells: int) -> list[Line]:
     def row(label: str, votes: ManagerCounts) -> tuple[str | Line, ...]:
         marks = sym("ok") * min(votes.managers, 9)
         spare = str(max(0, votes.fault_tolerance)) if votes.has_quorum else f"{sym('fail')} no quorum"
-        tone = "" if votes.has_quorum else "err"
+        style = "" if votes.has_quorum else "err"
         count = line((marks, "ok" if votes.has_quorum else "err"), f"  {votes.managers}")
-        return (label, count, str(votes.needed), ((spare, tone),))
+        return (label, count, str(votes.needed), ((spare, style),))
 
     rows = [row("now", change.before), row("after", change.after)]
     return [BLANK, *grid(("", "MANAGERS", "NEEDED", "TOLERANCE"), rows, cells, "llll")]
@@ -201,7 +201,7 @@ def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
     return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr")]
 
 
-#: Symbol and tone for each planned service outcome.
+#: Symbol and style for each planned service outcome.
 _ACTION_MARKS = {
     DeployAction.REMOVED: ("-", "err"),
     DeployAction.CHANGED: ("±", "warn"),
@@ -216,9 +216,9 @@ def _services(services: Sequence[ServiceChange], cells: int) -> list[Line]:
         return []
     rows: list[_Row] = []
     for service in services:
-        mark, tone = _ACTION_MARKS[service.action]
+        mark, style = _ACTION_MARKS[service.action]
         quiet = "muted" if service.action is DeployAction.UNCHANGED else ""
-        name = line((f"{mark} ", tone), (service.name, quiet or "strong bold"))
+        name = line((f"{mark} ", style), (service.name, quiet or "strong bold"))
         rows.append(((name, ((service.action, quiet),), ((service.tasks, "warn" if service.stops else "muted"),)), ""))
         for value in service.values:
             lost: Line = ((f"{sym('look')} changed since deploy", "warn"),) if value.manually_changed else BLANK
@@ -240,8 +240,8 @@ def _moves(effects: Drain, cells: int) -> list[Line]:
         likely: str | Line = moved.destinations[0] if moved.destinations else ""
         if moved.stranded:
             likely = ((f"{sym('fail')} no node", "err"),)
-        tone = "warn" if not moved.other_tasks and not moved.stop_only else ""
-        rows.append((*row, likely, ((moved.downtime, tone),), _note(moved)))
+        style = "warn" if not moved.other_tasks and not moved.stop_only else ""
+        rows.append((*row, likely, ((moved.downtime, style),), _note(moved)))
     out = section("Rescheduled tasks", "estimate: the scheduler decides", cells)
     out += grid(heads, rows, cells, "lr" + "l" * (len(heads) - 2), "mr" + "r" * (len(heads) - 2))
     return out

@@ -68,7 +68,7 @@ def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bo
 
 def service_state_line(service: Service, h: ServiceHealth) -> Line:
     """Formats a service's state: ``● healthy, 3 of 3 replicas, 3 nodes``."""
-    summary = h.reason or count_of(h.running, h.wanted, "replicas" if service.mode is Mode.REPLICATED else "tasks")
+    summary = h.reason or count_of(h.running, h.desired, "replicas" if service.mode is Mode.REPLICATED else "tasks")
     nodes = {s.node_id for s in h.slots if s.state == "running" and s.node_id}
     if h.state == "healthy" and nodes:
         summary += f", {plural(len(nodes), 'node')}"

@@ -110,8 +110,8 @@ def exit_line(task: Task) -> Line:
 
 
 def _error(sheet: Sheet, task: Task, changed: bool) -> None:
-    tone = "warn" if task.state == "pending" else "err" if not task.is_over or task.failed else ""
-    sheet.quote("Error", error_text(task), tone, clock(state_time(task) or None, sheet.ctx.now))
+    style = "warn" if task.state == "pending" else "err" if not task.is_over or task.failed else ""
+    sheet.quote("Error", error_text(task), style, clock(state_time(task) or None, sheet.ctx.now))
     last_log_block(sheet, [task])
     if sheet.ctx.replay and not task.is_over:
         failed = described_failure(task.key, sheet.ctx.snapshot, in_slot=True)

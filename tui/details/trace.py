@@ -28,8 +28,8 @@ _MAX_OTHER_PATHS = 12
 def trace_lines(report: TraceReport, ctx: RenderContext, cells: int, fix_key: str = "") -> Sequence[Line]:
     """Renders a report. ``fix_key`` is the key that runs its fix, if that is allowed."""
     sheet, fault = Sheet(ctx, cells, label=_LABEL), report.fault
-    sign, tone, label = _VERDICTS[report.verdict]
-    sheet.text((f"{sym(sign)} {label}", f"{tone} bold"), "  ", (report.message, "strong bold"), hang=2)
+    sign, style, label = _VERDICTS[report.verdict]
+    sheet.text((f"{sym(sign)} {label}", f"{style} bold"), "  ", (report.message, "strong bold"), hang=2)
     if fault is not None:
         sheet.fact("cause", fault.cause.value)
         _fix(sheet, fault, report, fix_key)
@@ -85,8 +85,8 @@ def _drawing(path: TracedPath, cells: int) -> list[Line]:
     out: list[tuple[str, str]] = [(path.source, "strong bold"), (" ├", "line")]
     broken = False
     for hop in path.hops:
-        sign, tone = _SIGNS[hop.result]
-        out += [((sym("gap") if broken else sym("heavy")) * step, "line" if broken else "muted"), (sym(sign), tone)]
+        sign, style = _SIGNS[hop.result]
+        out += [((sym("gap") if broken else sym("heavy")) * step, "line" if broken else "muted"), (sym(sign), style)]
         broken = broken or hop.result is HopResult.FAIL
     out += [((sym("gap") if broken else sym("heavy")) * step, "line" if broken else "muted"), ("┤ ", "line")]
     return [cut_line((*out, (path.target, "strong bold")), cells)]
@@ -94,10 +94,10 @@ def _drawing(path: TracedPath, cells: int) -> list[Line]:
 
 def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
     """Renders one hop of a connectivity trace: one row if its test passed, otherwise the full test results."""
-    sign, tone = _SIGNS[hop.result]
-    status = (f"{hop.result.value:<7}", tone if tone == "err" else "muted")
-    name = fit(((hop.name, "bold" if tone == "err" else ""),), names)
-    head = line(f"{number:>2} ", (sym(sign), tone), " ", status, " ", name, " ")
+    sign, style = _SIGNS[hop.result]
+    status = (f"{hop.result.value:<7}", style if style == "err" else "muted")
+    name = fit(((hop.name, "bold" if style == "err" else ""),), names)
+    head = line(f"{number:>2} ", (sym(sign), style), " ", status, " ", name, " ")
     room = cells - line_width(head)
     if hop.result is HopResult.PASS:
         time = f"{hop.ms:.1f} ms" if hop.ms and width(hop.evidence) + 10 <= room else ""
@@ -119,10 +119,10 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
         return
     sheet.head("Other paths", plural(len(others), "path"))
     for path in others[:_MAX_OTHER_PATHS]:
-        sign, tone, label = _VERDICTS[path.verdict]
+        sign, style, label = _VERDICTS[path.verdict]
         why = path.fault.message if path.fault is not None and path.fault.message != report.message else ""
         same = "same cause" if path.fault is not None and not why else why
-        ends = line((sym(sign), tone), f" {path.source} {sym('to')} {path.target}")
+        ends = line((sym(sign), style), f" {path.source} {sym('to')} {path.target}")
         sheet.rows.append(cut_line(spaced(ends, label, same), sheet.cells))
     sheet.more(len(others) - _MAX_OTHER_PATHS)
 

@@ -208,8 +208,8 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
         total, (busiest, peak) = sum(counts.values()), counts.most_common(1)[0]
         # One task has over three times the average of the others, with enough connections to rule out chance.
         lopsided = total >= 4 * len(counts) and peak * (len(counts) - 1) > 3 * (total - peak)
-        tones = {busiest: "warn"} if lopsided else {}
-        rows = [(name, line((str(now), tones.get(name, "")))) for name, now in counts.most_common()]
+        styles = {busiest: "warn"} if lopsided else {}
+        rows = [(name, line((str(now), styles.get(name, "")))) for name, now in counts.most_common()]
         short.append((title, spaced(*(line((f"{name} ", "muted"), now) for name, now in rows), gap=2)))
         sheet.grid((title.capitalize(), "open connections"), rows[:_MAX_ROWS], "lr", "m")
         sheet.more(len(rows) - _MAX_ROWS)

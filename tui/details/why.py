@@ -73,9 +73,9 @@ def _pending(name: str, placement: Placement, task: Task | None, ctx: RenderCont
     verdict = "A node can run it now." if schedulable else "No node meets all requirements."
     if placement.unknown:
         verdict = f"dnet-tui cannot check which nodes have {placement.unknown}."
-    tone, symbol = ("ok", sym("ok")) if schedulable else ("warn", sym("look"))
+    style, symbol = ("ok", sym("ok")) if schedulable else ("warn", sym("look"))
     sheet.text(
-        (f"{symbol} {verdict}", f"{tone} bold"), "  ", _as_sentence(placement.summary), (f"   {for_}", "muted"), hang=2
+        (f"{symbol} {verdict}", f"{style} bold"), "  ", _as_sentence(placement.summary), (f"   {for_}", "muted"), hang=2
     )
     sheet.gap()
     sheet.rows += verdict_table(placement, ctx, cells)

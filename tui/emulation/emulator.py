@@ -186,12 +186,12 @@ class Emulator:
     # Sequences
 
     def _interpret(self, data: bytes) -> None:
-        found = list(self._scanner.scan(data))
+        sequences = list(self._scanner.scan(data))
         for costly in _WHOLE_SCREEN:
-            if found.count(costly) > 8:  # the last one overwrites what the others did
-                last = len(found) - 1 - found[::-1].index(costly)
-                found = [token for token in found[:last] if token != costly] + found[last:]
-        tokens = iter(found)
+            if sequences.count(costly) > 8:  # the last one overwrites what the others did
+                last = len(sequences) - 1 - sequences[::-1].index(costly)
+                sequences = [token for token in sequences[:last] if token != costly] + sequences[last:]
+        tokens = iter(sequences)
         panics = -1
         # A panic loses only the token that caused it, unless there are many.
         for _ in range(3):

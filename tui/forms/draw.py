@@ -159,8 +159,8 @@ def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) 
 
 def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Line:
     tint = "on_fieldf" if focused else "on_field"
-    bar = (sym("cursor") if focused else " ", "accent" if field.spec.fixed else f"accent {tint}")
-    if field.spec.fixed:
+    bar = (sym("cursor") if focused else " ", "accent" if field.spec.read_only_reason else f"accent {tint}")
+    if field.spec.read_only_reason:
         return line(bar, *fit(((text, "muted"),), cells))
     default = field.spec.default(form.view) or (field.flag.default if field.flag is not None else "")
     if field.input_type is InputType.SWITCH:
@@ -195,7 +195,7 @@ def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:
     count = len(form.values.get(field.name, ()))
     if field.required and not count:
         return (("required", "muted"),)
-    if active and not field.spec.fixed:
+    if active and not field.spec.read_only_reason:
         if field.input_type is InputType.SWITCH:
             return (("space toggles", "muted"),)
         if field.input_type is InputType.CHOICE:
@@ -264,8 +264,8 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         rows.append(line((" " * (2 + size.label), ""), cut_line(below, size.value + 2 + size.hint)))
     if active and form.frozen:
         rows += _text(size, form.frozen, "muted", 2)
-    if active and form.about:
-        rows += about_rows(form, field, size.cells, indent=2 + size.label)
+    if active and form.shows_help:
+        rows += help_rows(form, field, size.cells, indent=2 + size.label)
     return rows
 
 
@@ -302,9 +302,9 @@ def _text(size: _Size, text: str, style: str, max_rows: int) -> list[Line]:
     return wrapped(text, size.cells - 1, style, indent=2 + size.label, limit=max_rows)
 
 
-def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Line]:
+def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Line]:
     """Renders a form field's help: its docker flag, the CLI's help text, its type and minimum API version."""
-    flag, about = field.flag, field.spec.about
+    flag, about = field.flag, field.spec.extra_help
     texts = []
     if flag is not None:
         facts = [flag.type.name, "repeatable" if flag.repeatable else ""]
@@ -409,8 +409,8 @@ def _state(form: Form) -> Line:
     if form.sending:
         return line((f"{sym('changing')} ", "chg"), "waiting for the engine")
     if not form.ready:
-        if form.gathered.problem:
-            return bad(form.gathered.problem)
+        if form.fetched.problem:
+            return bad(form.fetched.problem)
         return line((f"{sym('changing')} ", "chg"), "loading")
     errors = [f for f in form.findings if f.severity is Severity.ERROR]
     if errors:

@@ -19,7 +19,7 @@ def modes(form: Form) -> tuple[str, ...]:
     active = []
     if form.suggestions is not None:
         active += ["form.chosen", "form.list"] if form.suggestions.chosen is not None else ["form.list"]
-    if form.about:
+    if form.shows_help:
         active.append("form.about")
     return (*active, "form")
 
@@ -28,8 +28,8 @@ def _select_match(form: Form, step: int) -> None:
     form.search_at = (form.search_at + step) % max(1, len(form.matches))
 
 
-def _show_about(form: Form, on: bool) -> None:
-    form.about = on
+def _show_help(form: Form, on: bool) -> None:
+    form.shows_help = on
 
 
 #: Handlers for the actions in ``tui.actions.keys.form_keys`` by ID, except those of the page.
@@ -44,8 +44,8 @@ HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
         "form.section-before": lambda form: form.switch_page(-1),
         "form.find": Form.open_search,
         "form.values": Form.list_all,
-        "form.about": lambda form: _show_about(form, not form.about),
-        "form.about-close": lambda form: _show_about(form, False),
+        "form.about": lambda form: _show_help(form, not form.shows_help),
+        "form.about-close": lambda form: _show_help(form, False),
         "form.as-read": Form.reset_field,
         "form.changed": Form.toggle_only_changed,
         "form.list-down": lambda form: form.select(1),

@@ -88,8 +88,8 @@ class EditMerge:
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
             return ""
-        gathered = replace(view.gathered, original=self.now)
-        return validate(replace(view, values=values, gathered=gathered, request=None, findings=(), memo={})).line
+        fetched = replace(view.fetched, original=self.now)
+        return validate(replace(view, values=values, fetched=fetched, request=None, findings=(), memo={})).line
 
 
 def merge(form: Form, outcome: Outcome) -> EditMerge | None:
@@ -98,7 +98,7 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
     Called after the engine rejected the form's update because the object's version was outdated. Returns ``None`` if
     the form does not support merging or the object's current state is unknown.
     """
-    original, edit = form.gathered.original, form.spec.edit
+    original, edit = form.fetched.original, form.spec.edit
     if edit is None or edit.rebase is None or original is None or outcome.retry is None:
         return None
     target = outcome.retry.targets[0]

@@ -91,9 +91,9 @@ class Form:
         self._completion = completion
         self.keys = _KEYS
         """The current key bindings, for texts that mention them."""
-        self.gathered = FormData()
-        self.ready = spec.gather is None
-        """True once ``spec.gather`` has loaded the form's data, or if there is nothing to load."""
+        self.fetched = FormData()
+        self.ready = spec.fetch_data is None
+        """True once ``spec.fetch_data`` has loaded the form's data, or if there is nothing to load."""
         self.sending = False
         self.object_name = ""
         """Name of the object being edited, remembered because it may be removed while the form is open."""
@@ -113,7 +113,7 @@ class Form:
         """The "create …" suggestion that the user accepted, if any. Tells the screen to open the form for that object.
         """
         self.only_changed = False
-        self.about = False
+        self.shows_help = False
         """True while the field's help is shown below it."""
         self.search: LineEdit | None = None
         """The field search input, while it is open."""
@@ -138,7 +138,7 @@ class Form:
     @property
     def saved(self) -> Values:
         """The edited object's original values; empty in a create form."""
-        original = self.gathered.original
+        original = self.fetched.original
         return original.values if original is not None else {}
 
     @property
@@ -148,7 +148,7 @@ class Form:
         For an edit form, they come from the edited object. For a create form, they are the prefilled values or the
         defaults.
         """
-        return self.saved or self.gathered.values or self._defaults
+        return self.saved or self.fetched.values or self._defaults
 
     @property
     def touched(self) -> bool:
@@ -176,18 +176,18 @@ class Form:
         """Fills the form from ``request``, which must be for the same docker subcommand as the form."""
         self.fill(values_of(self.spec, request))
 
-    def load(self, gathered: FormData) -> None:
+    def load(self, fetched: FormData) -> None:
         """Stores the data that was fetched from the engine for this form, and prefills the fields from it.
 
         Text that the user has already entered is kept.
         """
-        fresh = self.gathered.original is None
+        fresh = self.fetched.original is None
         typed_into = bool(self._raw) and (self.ready or bool(self.draft_since))
-        self.gathered, self.ready = gathered, not gathered.problem
-        if gathered.original is not None and fresh and not self._raw:
-            self._raw = dict(gathered.original.values)
-        if gathered.values is not None and not typed_into:
-            self._raw = {**cleaned(gathered.values), **self._raw}
+        self.fetched, self.ready = fetched, not fetched.problem
+        if fetched.original is not None and fresh and not self._raw:
+            self._raw = dict(fetched.original.values)
+        if fetched.values is not None and not typed_into:
+            self._raw = {**cleaned(fetched.values), **self._raw}
         self._enter()
         if fresh and self.spec.first:
             self.go(self.spec.first)
@@ -198,7 +198,7 @@ class Form:
         The fields are set to ``values``. From now on, the user's changes are computed relative to ``original``.
         """
         self.fill(values)
-        self.gathered = replace(self.gathered, original=original)
+        self.fetched = replace(self.fetched, original=original)
 
     def set(self, name: str, values: Sequence[str]) -> None:
         """Replaces all values of a field."""
@@ -227,13 +227,13 @@ class Form:
         """The docker command built from the form's current values, and its errors. Cached until the form changes."""
         field = self.field
         focused = field.name if field is not None else ""
-        key = (self.values, self.ctx.snapshot, self.gathered, focused)
+        key = (self.values, self.ctx.snapshot, self.fetched, focused)
         if self._validation is None or self._validation[0] != key:
-            gathered = self.gathered
+            fetched = self.fetched
             completion = replace(
-                self._completion, snapshot=self.ctx.snapshot, addresses=gathered.addresses, routes=gathered.routes
+                self._completion, snapshot=self.ctx.snapshot, addresses=fetched.addresses, routes=fetched.routes
             )
-            view = FormView(self.spec, self.values, self.ctx, completion, gathered, focused, self.environment)
+            view = FormView(self.spec, self.values, self.ctx, completion, fetched, focused, self.environment)
             self._validation = (key, validate(view))
         return self._validation[1]
 
@@ -295,7 +295,7 @@ class Form:
     def frozen(self) -> str:
         """The reason the focused field is read-only; empty if it is editable."""
         field = self.field
-        return field.spec.fixed if field is not None else ""
+        return field.spec.read_only_reason if field is not None else ""
 
     @property
     def by_rows(self) -> bool:
@@ -403,7 +403,7 @@ class Form:
                 self._raw[field.name] = texts
             else:
                 del self._raw[field.name]
-        self.about = False
+        self.shows_help = False
 
     def _enter(self, row: int = 0) -> None:
         """Prepares the focused form field for typing, by loading its text into ``self.edit``.

@@ -49,7 +49,7 @@ class Original:
 
 @dataclass(frozen=True, slots=True)
 class FormData:
-    """Data that ``FormSpec.gather`` fetched from the engine. Unknown values are left empty."""
+    """Data that ``FormSpec.fetch_data`` fetched from the engine. Unknown values are left empty."""
 
     routes: Sequence[SubnetRoute] = ()
     addresses: Sequence[tuple[str, str]] = ()
@@ -89,7 +89,7 @@ class FormView:
     values: Values
     ctx: RenderContext
     completion: CompletionContext
-    gathered: FormData = FormData()
+    fetched: FormData = FormData()
     focused: str = ""
     """Name of the focused field."""
     environment: CommandEnvironment = field(default_factory=lambda: CommandEnvironment(environ={}))
@@ -109,7 +109,7 @@ class FormView:
 
     @property
     def original(self) -> Original | None:
-        return self.gathered.original
+        return self.fetched.original
 
     def text(self, name: str) -> str:
         """Returns a field's text; empty if it has none. For a field with several entries, returns the final entry."""
@@ -154,7 +154,7 @@ class FieldSpec:
 
     label: str = ""
     """Defaults to a label derived from the flag's name."""
-    about: str = ""
+    extra_help: str = ""
     """Extra help, shown after the flag's help text."""
     hint: FieldHint = lambda _: None
     """Returns the hint shown to the right of the value, such as ``✓ free``."""
@@ -168,7 +168,7 @@ class FieldSpec:
     """Returns fixed choices, selected with ``← →``, overriding the flag's choices."""
     default: Callable[[FormView], str] = lambda _: ""
     """Returns the text shown while the field is empty, overriding the flag's default unless it is empty too."""
-    fixed: str = ""
+    read_only_reason: str = ""
     """Why the field is read-only; empty if it is editable."""
     required: bool = True
     """False if the argument, although required by the command, can be supplied through another field."""
@@ -275,7 +275,7 @@ class FormSpec:
 
     Raises ``BadCommand`` with all errors, whereas the form's other checks would report only the first.
     """
-    gather: Callable[[Cluster, tuple[Key, ...]], Awaitable[FormData]] | None = None
+    fetch_data: Callable[[Cluster, tuple[Key, ...]], Awaitable[FormData]] | None = None
     """Queries the engine when the form opens. May raise ``BackendError``."""
     done: Callable[[FormView, Outcome], Location] | None = None
     """Returns the location to open after a successful submit. By default, the object is selected in the ``view`` list.
@@ -291,14 +291,14 @@ class FormSpec:
     for_cluster: Callable[[FormSpec, Snapshot], FormSpec] = lambda spec, _: spec
     """Adds fields that depend on the cluster when the form opens, such as one per node."""
 
-    async def gathered(self, cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-        """Fetches the data that the form needs, by calling ``self.gather``.
+    async def fetched(self, cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+        """Fetches the data that the form needs, by calling ``self.fetch_data``.
 
         A ``BackendError`` is not raised. Its message is returned in the result's ``problem`` field.
         """
-        assert self.gather is not None
+        assert self.fetch_data is not None
         try:
-            return await self.gather(cluster, scope)
+            return await self.fetch_data(cluster, scope)
         except BackendError as error:
             return FormData(problem=f"{error} {error.hint}".strip())
 

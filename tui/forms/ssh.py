@@ -160,13 +160,13 @@ def _field(flag: Flag) -> FieldSpec:
     """Shows the value that is in effect in an empty field, and the source of the value beside the field."""
 
     def in_effect(view: FormView) -> str:
-        fact = view.gathered.extra.get(flag.name)
+        fact = view.fetched.extra.get(flag.name)
         return folders.abbreviate(fact.value) if fact is not None and fact.value != "none" else ""
 
     def source(view: FormView) -> Line | None:
         if flag.choices and view.focused == flag.name:
             return None  # leaves room for the keys that choose
-        fact = view.gathered.extra.get(flag.name)
+        fact = view.fetched.extra.get(flag.name)
         return quiet("this form" if view.text(flag.name) else fact.source if fact is not None else "")
 
     return FieldSpec(hint=source, below=lambda _: quiet(flag.help), default=in_effect)

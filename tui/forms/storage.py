@@ -16,7 +16,7 @@ from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView,
 from tui.locations import Location
 
 
-async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def _fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Prefills the node field with the node that the form was opened for."""
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None or node.id == cluster.snapshot.node_id:
@@ -58,7 +58,7 @@ VOLUME = FormSpec(
     },
     extra=_extra("Node that stores the data; the volume exists only there"),
     engine=_ENGINE,
-    gather=_gather,
+    fetch_data=_fetch_data,
     done=_done,
 )
 PULL = FormSpec(
@@ -75,6 +75,6 @@ PULL = FormSpec(
     hidden=frozenset({"quiet"}),
     extra=_extra("Node to pull the image on; run :fetch to pull on every node that needs it"),
     engine=_ENGINE,
-    gather=_gather,
+    fetch_data=_fetch_data,
     done=_done,
 )

@@ -44,9 +44,9 @@ def difference_lines(comparison: StateComparison, width: int, *, is_file: bool) 
 
 
 def _object_lines(row: Difference, width: int) -> list[Line]:
-    mark, tone = _MARKS[row.change]
+    mark, style = _MARKS[row.change]
     node = f"  on {cut_text(row.node, _MAX_VALUE)}" if row.node else ""
-    head = ((f"{mark} {row.change:<9}", tone), (cut_text(row.name, _MAX_VALUE), "strong bold"), (node, "muted"))
+    head = ((f"{mark} {row.change:<9}", style), (cut_text(row.name, _MAX_VALUE), "strong bold"), (node, "muted"))
     lines = wrap_line(head, width, indent=11)
     for change in row.fields[:_MAX_FIELDS]:
         lines += wrap_line(_field_line(change), width, indent=6)

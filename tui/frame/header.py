@@ -180,8 +180,8 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
     if links and ctx.ssh_enabled:
         live = sum(1 for link in links.values() if link.state is LinkState.LIVE)
         ratio = f"{live} of {len(links)}" if wide else f"{live}/{len(links)}"
-        tone = "" if live == len(links) else "warn"
-        out.append(BarItem(line((" ssh ", "muted"), (ratio, tone), " "), "nodes", drop_order=1))
+        color = "" if live == len(links) else "warn"
+        out.append(BarItem(line((" ssh ", "muted"), (ratio, color), " "), "nodes", drop_order=1))
     return out
 
 
@@ -343,9 +343,9 @@ def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
 def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wide: bool) -> Line:
     parts: list[Span] = [(f"{noun} ", "muted"), (f"{total:,}", "")]
     if wide:
-        parts += [(f" {sym(_SYMBOLS[tone])} {count:,} {word}", tone) for word, tone, count in problems]
+        parts += [(f" {sym(_SYMBOLS[color])} {count:,} {word}", color) for word, color, count in problems]
     else:
-        parts += [(f" {sym(_SYMBOLS[tone])}{count:,}", tone) for tone, count in by_class(problems).items()]
+        parts += [(f" {sym(_SYMBOLS[color])}{count:,}", color) for color, count in by_class(problems).items()]
     return tuple(parts)
 
 

@@ -58,6 +58,6 @@ def by_class(counts: tuple[tuple[str, str, int], ...]) -> Mapping[str, int]:
     ``counts`` holds (state, severity, count) items, worst first. The result keeps that order.
     """
     out: dict[str, int] = {}
-    for _, tone, count in counts:
-        out[tone] = out.get(tone, 0) + count
+    for _, style, count in counts:
+        out[style] = out.get(style, 0) + count
     return out

@@ -116,11 +116,11 @@ class _PacketPrinter:
         endpoints = (
             f"{format_endpoint(packet.source, head.source_port)} > {format_endpoint(packet.target, head.target_port)}"
         )
-        tone = "err" if packet.arrived is DeliveryStatus.LOST else "muted"
+        color = "err" if packet.arrived is DeliveryStatus.LOST else "muted"
         parts = (
             (f"{packet.what:<9} ", "bold"),
             packet.text,
             (f"  {head.size} bytes", "muted"),
-            (f"  {packet.arrived}", tone),
+            (f"  {packet.arrived}", color),
         )
         plain.line(line((f"{time_of(packet, time.time())}  ", "muted"), f"{endpoints:<36} ", *parts), self._style)

@@ -78,7 +78,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     initial = (await settle(cluster, RequiredData(kinds), args.timeout)).snapshot
     # Only tasks show why replicas are missing, whether one is crash-looping, and how many addresses are in use. For
     # large swarms, address usage is estimated.
-    services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.wanted)
+    services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.desired)
     if {"replicas", "updates"}.intersection(names) or ("networks" in names and len(initial.services) <= MAX_SERVICES):
         kinds |= {Kind.TASK}
     cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))
@@ -177,7 +177,7 @@ def _brief(finding: Finding, snapshot: Snapshot, now: float) -> str:
     if finding.check in ("replicas", "updates"):
         health = services_health(snapshot, now)[finding.key.id]
         # If all replicas are running, the rest of the message names the problem.
-        return f"{finding.name} {health.replicas}" + (f" ({rest})" if rest and health.running >= health.wanted else "")
+        return f"{finding.name} {health.replicas}" + (f" ({rest})" if rest and health.running >= health.desired else "")
     container = snapshot.containers.get(finding.key.id)
     node = snapshot.nodes.get(container.node_id) if container is not None else None
     return f"{finding.name}{f' on {node.name}' if node is not None else ''} {finding.state} ({first})"

@@ -91,8 +91,8 @@ def cells(names: list[str], record: Record, now: float) -> list[Line]:
         text = _text(record[field] if isinstance(field, str) else field(record))
         if name in _TIMES and text:
             text = age(datetime.fromisoformat(text).timestamp(), now)
-        tone = _tone(name, text, record)
-        out.append(((("_".join(text.split()) if name != names[-1] else text) or "-", tone),))
+        color = _status_style(name, text, record)
+        out.append(((("_".join(text.split()) if name != names[-1] else text) or "-", color),))
     return out
 
 
@@ -120,7 +120,7 @@ def _item(value: Any) -> str:
     return str(value)
 
 
-def _tone(name: str, text: str, record: Record) -> str:
+def _status_style(name: str, text: str, record: Record) -> str:
     if name in _MUTED:
         return "muted"
     if name == "error":

@@ -49,10 +49,12 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             about = {"node": name(id), "node_id": id, "format": format, "detected": detected}
             plain.record({**about, "read": is_read, "commands": [*lines]})
         else:
-            found = f"{detected} detected" if detected else "nothing denies by default" if is_read else "rules not read"
+            firewall_text = (
+                f"{detected} detected" if detected else "nothing denies by default" if is_read else "rules not read"
+            )
             # A comment is not one in every interactive shell, so it holds no syntax.
             title = re.sub(r"[^\w.:-]", "_", name(id), flags=re.ASCII)
-            heading = f"# on {title}, {snapshot.nodes[id].role}: {found}"
+            heading = f"# on {title}, {snapshot.nodes[id].role}: {firewall_text}"
             plain.write("\n" * (id != chosen[0]) + "".join(f"{line}\n" for line in (heading, *lines)))
         for text in node.firewall.unread:
             plain.print_message(f"{name(id)}: not read: {text}")
@@ -67,10 +69,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 def _addresses(view: NetworkState, node_id: str) -> list[str]:
     """Returns a node's addresses: of its data path, as advertised, and as the managers see it."""
-    node, found = view.snapshot.nodes[node_id], []
+    node, addresses = view.snapshot.nodes[node_id], []
     manager = node.manager.address.rpartition(":")[0].strip("[]") if node.manager is not None else ""
     for text in dict.fromkeys((view.data_address(node_id), view.address(node_id), manager, node.address)):
         with contextlib.suppress(ValueError):
             address = ip_address(text.partition("%")[0])
-            found += [] if address.is_unspecified or address.is_loopback else [str(address)]
-    return found
+            addresses += [] if address.is_unspecified or address.is_loopback else [str(address)]
+    return addresses

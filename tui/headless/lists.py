@@ -12,7 +12,7 @@ from backends.api import Interest
 from backends.cluster_api import Cluster
 from backends.model import RUNNING, Kind, Snapshot
 from backends.proxy.reading import read_static_files
-from backends.state.service_health import wanted_tasks
+from backends.state.service_health import desired_tasks
 from backends.state.wording import listing
 from tui.actions.line.filter import Filter, compile_filter
 from tui.headless import plain
@@ -181,4 +181,4 @@ def _access_statuses(cluster: Cluster, snapshot: Snapshot) -> dict[str, NodeAcce
 def _degraded_services(snapshot: Snapshot) -> frozenset[str]:
     """Returns the IDs of the services whose running replica count is below the desired count, or unknown."""
     services, nodes = snapshot.services.values(), snapshot.nodes
-    return frozenset(s.id for s in services if not s.has_counts or s.running < wanted_tasks(s, nodes, None))
+    return frozenset(s.id for s in services if not s.has_counts or s.running < desired_tasks(s, nodes, None))

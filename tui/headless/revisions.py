@@ -100,7 +100,7 @@ def _show_table(state: StackState, style: plain.Style) -> None:
             (age(revision.created, now), ""),
             (revision.data.user, ""),
         )
-        cells: list[Line] = [(("_".join(text.split()) or "-", tone),) for text, tone in words]
+        cells: list[Line] = [(("_".join(text.split()) or "-", color),) for text, color in words]
         rows.append([*cells, ((_summary(state.name, revision, changes), "err" if revision.problem else ""),)])
     plain.table(_TITLES, rows, style, "lllr")
     drift = drift_of(state)

@@ -41,7 +41,7 @@ def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
     bar = max(0, min(26, cells - names - 2 - 10 - 19 - 15))
     head = [("NAME", names), ("DRIVER", 8), ("SUBNET", 17)] + ([("ADDRESSES", bar)] if bar >= 8 else [])
     rows: list[Line] = [(*((fit(t, size) + "  ", "muted") for t, size in head), (fit("USED", 11, "r"), "muted"))]
-    rows += [_network_row(network, use, tone, names, bar) for network, use, tone in shown]
+    rows += [_network_row(network, use, style, names, bar) for network, use, style in shown]
     if len(shown) < len(networks):
         rows[-1] = ((f"{len(networks) - len(shown) + 1} more", "faint"),)
     s = ctx.snapshot
@@ -50,30 +50,30 @@ def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
     return Block("Networks", tuple(rows), right)
 
 
-def _network_row(network: Network, use: AddressUse, tone: str, names: int, bar: int) -> Line:
+def _network_row(network: Network, use: AddressUse, style: str, names: int, bar: int) -> Line:
     return spaced(
         fit(network.name, names, truncate="m"),
         fit(muted(network.driver), 8),
         fit(", ".join(network.subnets), 17),
-        _gauge(use, tone, bar) if bar >= 8 else (),
-        line(fit(used_line(use, tone), 11, "r"), (f" {sym('look')}" if tone else "", tone)),
+        _gauge(use, style, bar) if bar >= 8 else (),
+        line(fit(used_line(use, style), 11, "r"), (f" {sym('look')}" if style else "", style)),
         gap=2,
     )
 
 
-def _gauge(use: AddressUse, tone: str, cells: int) -> Line:
-    return fit(gauge(use.used, use.size, cells, tone) if use.size else (), cells)
+def _gauge(use: AddressUse, style: str, cells: int) -> Line:
+    return fit(gauge(use.used, use.size, cells, style) if use.size else (), cells)
 
 
 def compact_networks(ctx: RenderContext, cells: int, height: int) -> Block:
     """Renders the networks with the highest address usage, one per row, for 80-column screens."""
     networks, rows = _counted(ctx), list[Line]()
     bar = max(6, min(22, cells - 18 - 2 - 16 - 3 - 20))
-    for network, use, tone in _fullest(ctx, networks, height):
+    for network, use, style in _fullest(ctx, networks, height):
         name, subnets = fit(network.name, 18, truncate="m"), fit(", ".join(network.subnets), 16)
-        usage = line(used_line(use, tone), (" used" if use.size else "", "muted"))
-        warning = (f" {sym('look')}" if tone else "", tone)
-        rows.append(cut_line(line(name, "  ", subnets, _gauge(use, tone, bar), "   ", usage, warning), cells))
+        usage = line(used_line(use, style), (" used" if use.size else "", "muted"))
+        warning = (f" {sym('look')}" if style else "", style)
+        rows.append(cut_line(line(name, "  ", subnets, _gauge(use, style, bar), "   ", usage, warning), cells))
     return Block("Networks", tuple(rows), number(len(networks)))
 
 
@@ -84,9 +84,9 @@ def ports_block(ctx: RenderContext, cells: int) -> Block:
     target = max(10, min(24, cells - 13 - 11 - 14))
     rows = [muted("  ".join((fit("PORT", 11), fit("TARGET", target), fit("MODE", 9), "WHERE")))]
     for port in (*clashes, *(p for p in ports if not p.conflict)):
-        tone = "warn" if port.conflict else ""
-        shown = (fit(f"{port.port}/{port.protocol}", 11), tone)
-        where = (f"{sym('look')} conflict" if port.conflict else port_nodes_text(port, ctx), tone or "muted")
+        style = "warn" if port.conflict else ""
+        shown = (fit(f"{port.port}/{port.protocol}", 11), style)
+        where = (f"{sym('look')} conflict" if port.conflict else port_nodes_text(port, ctx), style or "muted")
         rows.append(spaced(shown, fit(f"{port.name}:{port.target}", target), fit(muted(port.mode), 9), where, gap=2))
     if not ports:
         rows = [line(("No published ports.", "muted"))]

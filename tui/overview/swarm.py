@@ -54,7 +54,7 @@ def task_counts(ctx: RenderContext) -> Line:
     s = ctx.snapshot
     if not tasks_known(s):
         health = services_health(s, ctx.now).values()
-        running, desired = sum(h.running for h in health), sum(h.wanted for h in health if h.state != "complete")
+        running, desired = sum(h.running for h in health), sum(h.desired for h in health if h.state != "complete")
         return line(count_of(running, desired, "running")) if s.services else ()
     current = (
         task for task in s.tasks.values() if not task.is_over and task.desired_state not in ("shutdown", "remove")
@@ -93,8 +93,8 @@ def swarm_block(ctx: RenderContext, cells: int) -> Block:
         sheet.fact("autolock", "on" if swarm.autolock else "off")
         if swarm.ca_expires is not None:
             left = swarm.ca_expires - ctx.now
-            tone = "warn" if left < 30 * 86400 else ""
-            sheet.fact("CA", (f"expires in {duration(left)}" if left > 0 else "has expired", tone))
+            style = "warn" if left < 30 * 86400 else ""
+            sheet.fact("CA", (f"expires in {duration(left)}" if left > 0 else "has expired", style))
     sheet.fact("tasks", task_counts(ctx))
     return Block("Swarm", sheet.lines)
 
@@ -206,17 +206,17 @@ def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
     for service in sorted(s.services.values(), key=lambda x: x.name):
         h = health.get(service.id)
         if h is not None:
-            shown = f"{h.wanted}/{h.wanted}" if h.state == "complete" else h.replicas
+            shown = f"{h.desired}/{h.desired}" if h.state == "complete" else h.replicas
             groups.setdefault(h.state, []).append(((service.name, ""), (f" {shown}", "muted")))
     states = sorted(groups, key=lambda w: (rank(w), w))
     rows: list[Line] = []
     left = height - 1
     for index, status in enumerate(states):
         members = groups[status]
-        tone = severity(status)
+        style = severity(status)
         head = line(
             fit(health_state(status), 11),
-            (f"{len(members):>3}", f"{tone} bold" if tone in ("err", "warn", "chg") else "bold"),
+            (f"{len(members):>3}", f"{style} bold" if style in ("err", "warn", "chg") else "bold"),
             "  ",
         )
         # Every state that follows needs a row of its own.

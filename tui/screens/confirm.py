@@ -20,7 +20,7 @@ class ConfirmDialog(Dialog):
     """
 
     docked = False
-    tone = "warn"
+    border_color = "warn"
     status = "not applied yet"
     reason = "PRODUCTION"
     """Why the word must be typed."""

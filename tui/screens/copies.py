@@ -51,10 +51,10 @@ class Copy:
     def row(self, now: float, cells: int) -> Line:
         """Renders the file copy as one row: its source and destination, then its progress or result."""
         if self.outcome:
-            name, tone = (
+            name, style = (
                 ("check", "ok") if self.succeeded else ("ended", "muted") if self.cancelled else ("fail", "err")
             )
-            mark = (f"{sym(name)} ", tone)
+            mark = (f"{sym(name)} ", style)
             return cut_line(line(mark, self.label, (f"   {self.outcome}", "muted")), cells)
         done, total = self.progress.done, self.progress.total
         rate = done / max(now - self.started, 0.1)

@@ -71,7 +71,7 @@ class Dialog:
 
     docked = True
     """Whether the dialog covers the detail pane and leaves the list usable. Otherwise it is centred."""
-    tone = "accent"
+    border_color = "accent"
     """Border colour."""
     fields = 0
     """Number of fields before the buttons."""
@@ -362,14 +362,14 @@ class DialogWidget(Widget):
         content, height = self.content, self.size.height
         if content is None:
             return painter.blank(width)
-        tone = content.tone if self.active or content.tone == "err" else "line"
+        color = content.border_color if self.active or content.border_color == "err" else "line"
         base = "on_raised"
         if y == 0:
-            title = titled(self._ui, content, width - 4, ("─", tone))
-            return painter.strip(_edge("╭", "╮", title, content.note(), width, tone), width, base)
+            title = titled(self._ui, content, width - 4, ("─", color))
+            return painter.strip(_edge("╭", "╮", title, content.note(), width, color), width, base)
         if y == height - 1:
             hints = key_line(*content.all_keys()) if self.active else (("list has focus", "muted"),)
-            return painter.strip(_edge("╰", "╯", line(" ", hints, " ") if hints else (), "", width, tone), width, base)
+            return painter.strip(_edge("╰", "╯", line(" ", hints, " ") if hints else (), "", width, color), width, base)
         row: Line = ()
         inner, tail = y - 1, height - 2 - len(self._tail)
         if inner >= tail:
@@ -377,8 +377,8 @@ class DialogWidget(Widget):
         elif self._top + inner < len(self._rows):
             row = self._rows[self._top + inner]
         more = len(self._rows) > tail and inner == tail - 1 and self._top + tail < len(self._rows)
-        edge: Span = ("▾" if more else "│", tone)
-        return painter.strip(line(("│", tone), "  ", fit(row, width - 6), "  ", edge), width, base)
+        edge: Span = ("▾" if more else "│", color)
+        return painter.strip(line(("│", color), "  ", fit(row, width - 6), "  ", edge), width, base)
 
     def show_keys(self, bar: Bar, hint: Line) -> None:
         """Shows the dialog's key hints in the footer ``bar``.
@@ -412,10 +412,10 @@ class DialogWidget(Widget):
             self.activate(True)
 
 
-def _edge(left: str, right: str, label: Line, note: str, width: int, tone: str) -> Line:
-    tail: Line = ((f" {note} ", "muted"), ("─", tone)) if note else ()
+def _edge(left: str, right: str, label: Line, note: str, width: int, color: str) -> Line:
+    tail: Line = ((f" {note} ", "muted"), ("─", color)) if note else ()
     shown = cut_line(label, width - 4)
     fill = width - 3 - line_width(shown) - line_width(tail)
     if fill < 0:
         tail, fill = (), width - 3 - line_width(shown)
-    return line((left + "─", tone), shown, ("─" * max(0, fill), tone), tail, (right, tone))
+    return line((left + "─", color), shown, ("─" * max(0, fill), color), tail, (right, color))

@@ -67,7 +67,7 @@ class HelperConsentDialog(Dialog):
 
     status = "not started yet"
     docked = False
-    tone = "warn"
+    border_color = "warn"
     confirm_act, confirm_label = "start", "start"
 
     def __init__(

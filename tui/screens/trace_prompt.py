@@ -143,8 +143,8 @@ class TracePrompt(Prompt):
         field = line((label, "muted"), (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold"))
         hint = "NAME[:PORT], :PUBLISHED_PORT, an address or a URL" if self._key else "a node, service or container"
         result = self._resolve() if self._edit.text else hint
-        tone = "warn" if self._edit.text else "muted"
-        out = [cut_line(line(field, "   ", (result if isinstance(result, str) else "", tone)), cells)]
+        style = "warn" if self._edit.text else "muted"
+        out = [cut_line(line(field, "   ", (result if isinstance(result, str) else "", style)), cells)]
         suggestions = self._suggestions()
         first = max(0, min(self._at - _MAX_SUGGESTIONS + 1, len(suggestions) - _MAX_SUGGESTIONS))
         listed = suggestions[first : first + _MAX_SUGGESTIONS]

@@ -108,12 +108,12 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
     fired = [alarm.rule for alarm in alarms.listed if alarm.fired_at is not None]
     rows: list[list[Line]] = []
     for rule in alarms.rules:
-        tone = "faint" if rule.is_off else "muted"
+        color = "faint" if rule.is_off else "muted"
         channel_marks = [((sym("check"), "") if channel in rule.channels else ("·", "faint"),) for channel in CHANNELS]
         off: list[Line] = [((f"{sym('paused')} off", "faint"),), (), (), ()]
-        name = line((rule.id, tone if rule.is_off else ""))
-        count = line((str(fired.count(rule.id)), tone))
-        rows.append([name, line((_condition(rule), tone)), *(off if rule.is_off else channel_marks), count])
+        name = line((rule.id, color if rule.is_off else ""))
+        count = line((str(fired.count(rule.id)), color))
+        rows.append([name, line((_condition(rule), color)), *(off if rule.is_off else channel_marks), count])
     heads = ["RULE", "CONDITION", *(channel.upper() for channel in CHANNELS), "FIRED"]
     legend = (
         ("message", "shown until a key press"),

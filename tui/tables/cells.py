@@ -36,11 +36,11 @@ def text_column(
     title: str,
     width: int,
     text: Callable[[R, RenderContext], str],
-    tone: str = "",
+    style: str = "",
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
     """Returns a table column that shows ``text(row, ctx)`` and sorts by it."""
-    cell: Cell[R] = (lambda r, ctx: ((text(r, ctx), tone),)) if tone else text
+    cell: Cell[R] = (lambda r, ctx: ((text(r, ctx), style),)) if style else text
     return Column(id, title, width, cell, text, **options)
 
 

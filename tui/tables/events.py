@@ -203,12 +203,12 @@ def _precise_time(time: float, ctx: RenderContext) -> Line:
 
 
 def _column(
-    id: str, width: int, text: Callable[[Event, Snapshot], str], tone: str, **options: Unpack[ColumnOptions]
+    id: str, width: int, text: Callable[[Event, Snapshot], str], style: str, **options: Unpack[ColumnOptions]
 ) -> Column[EventRow]:
     """Returns a text column that shows dashes in the rows that mark a gap or reconnect."""
 
     def cell(row: EventRow, ctx: RenderContext) -> Line:
-        return ((sym("gap") * width, "warn"),) if row.is_mark else ((text(row.event, ctx.snapshot), tone),)
+        return ((sym("gap") * width, "warn"),) if row.is_mark else ((text(row.event, ctx.snapshot), style),)
 
     return Column(id, id.upper(), width, cell, lambda r, ctx: text(r.event, ctx.snapshot), **options)
 

@@ -37,8 +37,8 @@ _OUTCOMES = {
 
 def outcome_line(entry: JournalEntry) -> Line:
     """Formats the result of a command in the log of changes, such as ``✓ done``."""
-    symbol, tone, label = _OUTCOMES.get(entry.outcome, ("unknown", "warn", entry.outcome))
-    return line((f"{sym(symbol)} ", tone), ("partial" if entry.partial else label, tone))
+    symbol, color, label = _OUTCOMES.get(entry.outcome, ("unknown", "warn", entry.outcome))
+    return line((f"{sym(symbol)} ", color), ("partial" if entry.partial else label, color))
 
 
 def _change(entry: JournalEntry, _: RenderContext) -> str:

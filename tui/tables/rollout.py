@@ -115,8 +115,8 @@ def _under(row: AttemptRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     if row.error and row.same_error_as:
         return [muted(commas(f"same error as {row.same_error_as}", attempt_count))]
     if row.error:
-        tone = "warn" if row.task.state == "pending" else "err"
-        rows = wrapped(row.error, cells, tone)
+        color = "warn" if row.task.state == "pending" else "err"
+        rows = wrapped(row.error, cells, color)
         if attempt_count and line_width(rows[-1]) + len(attempt_count) + 3 <= cells:
             return [*rows[:-1], (*rows[-1], (f"   {attempt_count}", "muted"))]
         return [*rows, ((attempt_count, "muted"),)] if attempt_count else rows

@@ -71,9 +71,9 @@ def _progress(service: Service, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import counts_line
 
     run = current_rollout(service, ctx)
-    tone = "ok" if run.done and run.phase in ("updating", "done") else ""
+    style = "ok" if run.done and run.phase in ("updating", "done") else ""
     counts = counts_line(run, short=True) if run.tasks_listed else line(count_of(run.done, run.desired, "running"))
-    return line(gauge(run.done, max(1, run.desired), _BAR, tone), " ", counts)
+    return line(gauge(run.done, max(1, run.desired), _BAR, style), " ", counts)
 
 
 def _failures(service: Service, ctx: RenderContext) -> Line:

@@ -82,16 +82,16 @@ def _replicas(row: ServiceRow, ctx: RenderContext) -> Line:
     """Formats a service's running and desired replicas, such as ``3/4``; highlighted if some are missing."""
     h = health(row.service, ctx)
     if h.state == "complete":
-        return ((f"{h.wanted}/{h.wanted}", ""),)
-    tone = severity(h.state)
-    highlight = tone in ("err", "warn") and h.running < h.wanted
-    return ((h.replicas, f"{tone} bold" if highlight else "muted" if h.state == "stopped" else ""),)
+        return ((f"{h.desired}/{h.desired}", ""),)
+    style = severity(h.state)
+    highlight = style in ("err", "warn") and h.running < h.desired
+    return ((h.replicas, f"{style} bold" if highlight else "muted" if h.state == "stopped" else ""),)
 
 
 def _state(row: ServiceRow, ctx: RenderContext) -> Line:
     """Formats a service's state, with its progress during an update: ``◐ updating 3/8``."""
     h = health(row.service, ctx)
-    return health_state(h.state, f"updating {h.updated}/{h.wanted}" if h.state == "updating" and h.wanted else "")
+    return health_state(h.state, f"updating {h.updated}/{h.desired}" if h.state == "updating" and h.desired else "")
 
 
 def _ports(row: ServiceRow, ctx: RenderContext) -> Line:
@@ -120,7 +120,7 @@ def _networks(row: ServiceRow, ctx: RenderContext) -> str:
 
 def _missing(row: ServiceRow, ctx: RenderContext) -> tuple[int, int]:
     h = health(row.service, ctx)
-    return (h.running - h.wanted, h.wanted)
+    return (h.running - h.desired, h.desired)
 
 
 def _fault(row: ServiceRow, ctx: RenderContext) -> bool:
@@ -141,7 +141,7 @@ def _record(row: ServiceRow, ctx: RenderContext) -> Record:
         "name": s.name,
         "mode": s.mode.value,
         "running": h.running,
-        "wanted": h.wanted,
+        "wanted": h.desired,
         "state": h.state,
         "reason": h.reason,
         "error": h.error,

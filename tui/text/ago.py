@@ -124,9 +124,9 @@ def number(count: float | None) -> str:
     return "" if count is None else f"{count:,.0f}"
 
 
-def plural(count: int, one: str, many: str = "") -> str:
+def plural(count: int, singular: str, many: str = "") -> str:
     """Formats a count with its noun: ``1 service``, ``14 services``."""
-    return f"{count:,} {one if count == 1 else many or one + 's'}"
+    return f"{count:,} {singular if count == 1 else many or singular + 's'}"
 
 
 def cpu(billionths: int) -> str:

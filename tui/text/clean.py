@@ -21,7 +21,7 @@ TAB = " " * 4
 MAX_MARKS = 2
 
 #: Printable for Python, but drawn at a width that depends on the neighbours or on the terminal: joining Hangul
-#: letters, variation selectors (Mongolian ones as well), regional indicators and skin tones.
+#: letters, variation selectors (Mongolian ones as well), regional indicators and skin styles.
 _UNSTABLE_WIDTH = (
     (0x034F, 0x034F),
     (0x115F, 0x11FF),

@@ -129,9 +129,9 @@ def state(name: str, label: str = "", token: str = "") -> Line:
     ``label`` replaces the word, as in ``updating 3/8``. ``token`` names a theme colour to use instead of the default.
     """
     symbol, default_token = state_of(name)
-    tone = token or default_token
-    word_style = {"ok": "", "off": "muted", "muted": "muted"}.get(tone, tone)
-    return ((symbol, tone), (" ", ""), (label or name, word_style))
+    color = token or default_token
+    word_style = {"ok": "", "off": "muted", "muted": "muted"}.get(color, color)
+    return ((symbol, color), (" ", ""), (label or name, word_style))
 
 
 def health_state(name: str, label: str = "") -> Line:
@@ -140,8 +140,8 @@ def health_state(name: str, label: str = "") -> Line:
     return state(name, label or ("near full" if name == "filling" else ""), "warn" if name == "unknown" else "")
 
 
-def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:
-    """Draws a usage bar such as ``━━━───``, ``cells`` wide. ``tone`` is the colour of the used part.
+def gauge(used: float, total: float, cells: int, color: str = "") -> Line:
+    """Draws a usage bar such as ``━━━───``, ``cells`` wide. ``color`` is the colour of the used part.
 
     The bar looks empty only if nothing is used, and full only if everything is. Callers should show the numbers ("27 of
     29") next to it.
@@ -152,7 +152,7 @@ def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:
     if total > 0 and used > 0:
         full = round(cells * min(used / total, 1.0))
         full = cells if used >= total else max(1, min(full, cells - 1))
-    parts = ((sym("heavy") * full, tone or "muted"), (sym("thin") * (cells - full), "line"))
+    parts = ((sym("heavy") * full, color or "muted"), (sym("thin") * (cells - full), "line"))
     return tuple(part for part in parts if part[0])
 
 

@@ -163,9 +163,9 @@ def _widen_names(
     unused = [(at, max(widths[at], len(one.title), 1)) for at, one in enumerate(columns) if one.id in content.widths]
     unused.sort(key=lambda donor: columns[donor[0]].keep and columns[donor[0]].width > 0)
     stretched = [
-        (at, declared[at] if one.width else max(declared[at], one.narrow or 0, _SPARSE_WIDTH))
-        for at, one in enumerate(columns)
-        if (not one.keep if one.width else one.wraps or one.id not in content.filled)
+        (at, declared[at] if shown.width else max(declared[at], shown.narrow or 0, _SPARSE_WIDTH))
+        for at, shown in enumerate(columns)
+        if (not shown.keep if shown.width else shown.wraps or shown.id not in content.filled)
     ]
     names = [at for at, column in enumerate(columns) if column.truncate in ("m", "l")]
     for at in sorted(names, key=lambda at: not columns[at].keep):
@@ -310,8 +310,8 @@ def render(
         return block
     last = max(at for at, (text, _) in enumerate(out[wrapped]) if ELLIPSIS in text)
     out[wrapped] = tuple(
-        (" ".join(text.rsplit(ELLIPSIS, 1)) if at == last else text, tone)
-        for at, (text, tone) in enumerate(out[wrapped])
+        (" ".join(text.rsplit(ELLIPSIS, 1)) if at == last else text, color)
+        for at, (text, color) in enumerate(out[wrapped])
     )
     expanded = RenderedRow(tuple(out), under, block.truncated)
     return RenderedRow(block.cells, under, block.truncated, expanded) if expands_on_cursor(spec, cells) else expanded

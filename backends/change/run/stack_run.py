@@ -144,7 +144,7 @@ class StackRun:
         if status.progress.ended or goal.replaces or service is None or service.is_job:
             return status.progress is ConvergenceState.CONVERGED
         is_updating = service.update is not None and service.update.state in ("updating", "rollback_started")
-        return 0 < status.wanted <= status.running and not is_updating
+        return 0 < status.desired <= status.running and not is_updating
 
     async def _record(self, *, complete: bool) -> str:
         if not self.change.number or not (complete or self._has_sent):

@@ -224,7 +224,7 @@ class ChangeWatcher:
             self._since.setdefault("seen", now)
         seen = now - self._since["seen"] if "seen" in self._since else None
         status = evaluate_convergence(self.target, snapshot, elapsed=now - self._started, steady=steady, seen=seen)
-        self._duration("full", status.wanted > 0 and status.running == status.wanted, now)
+        self._duration("full", status.desired > 0 and status.running == status.desired, now)
         status = self._without_node(self._with_reason(status, now), now)
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
@@ -353,12 +353,12 @@ def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> s
     unknown = any(status.message.startswith(_UNKNOWN) for _, status in working)
     if len(targets) < 2 or not working or unknown or any(isinstance(target, NodeWatch) for target in targets):
         return " ".join(dict.fromkeys(status.message for _, status in working))
-    incomplete = [(target.name, status) for target, status in working if not 0 < status.wanted <= status.running]
-    if 0 < len(incomplete) <= _MAX_NAMED and all(status.wanted for _, status in incomplete):
-        text = ", ".join(f"{name} {status.running} of {status.wanted}" for name, status in incomplete)
+    incomplete = [(target.name, status) for target, status in working if not 0 < status.desired <= status.running]
+    if 0 < len(incomplete) <= _MAX_NAMED and all(status.desired for _, status in incomplete):
+        text = ", ".join(f"{name} {status.running} of {status.desired}" for name, status in incomplete)
     else:
         run = len(working) - len(incomplete) + sum(status.progress is ConvergenceState.CONVERGED for status in statuses)
-        text = f"{run} of {len(targets)} services {'running' if any(status.wanted for status in statuses) else 'done'}"
+        text = f"{run} of {len(targets)} services {'running' if any(status.desired for status in statuses) else 'done'}"
     return next((f"{text}; {name}: {status.failures[0]}" for name, status in incomplete if status.failures), text)
 
 

@@ -18,11 +18,11 @@ from backends.state.service_health import (
     EXIT_LOOP_FIX,
     SHORT_RUN,
     completed_tasks,
+    desired_tasks,
     exit_loop,
     restarts_immediately,
     rollback_left_open,
     slots_of,
-    wanted_tasks,
 )
 from backends.state.wording import count_of, duration, listing, plural
 
@@ -82,7 +82,7 @@ class Convergence:
     progress: ConvergenceState
     message: str
     running: int = 0
-    wanted: int = 0
+    desired: int = 0
     failures: tuple[str, ...] = ()
     """Distinct, untruncated error messages of failed and pending tasks, newest first."""
     waiting: str = ""
@@ -290,7 +290,7 @@ def _rollout(service: Service, watch: Watch) -> str | None:
 
 def _desired_tasks(service: Service, snapshot: Snapshot) -> int:
     tasks = relations(snapshot).tasks_of(service.id) if _tasks_known(service, snapshot) else None
-    return wanted_tasks(service, snapshot.nodes, tasks)
+    return desired_tasks(service, snapshot.nodes, tasks)
 
 
 def _waiting(service: Service, tasks: Sequence[Task], watch: Watch) -> str:

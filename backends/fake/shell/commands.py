@@ -335,9 +335,9 @@ def _docker(sh: ShellState, args: list[str], stdin: str) -> Result:
         return 1, "docker: only docker ps is simulated; use dnet-tui's : prompt for other commands\n"
     rows = [("CONTAINER ID", "STATUS", "NAMES")]
     rows += [
-        (one["Id"][:12], status(one, sh.now()), one["Name"][1:])
-        for one in sh.containers or ()
-        if one["State"]["Running"] or "a" in flags
+        (container["Id"][:12], status(container, sh.now()), container["Name"][1:])
+        for container in sh.containers or ()
+        if container["State"]["Running"] or "a" in flags
     ]
     width = max(len(row[1]) for row in rows)
     return 0, "".join(f"{id}   {state:{width}}   {name}\n" for id, state, name in rows)

@@ -327,10 +327,10 @@ class Orchestrator:
             return
 
         def stopped() -> None:
-            if found := world.container_of(task):
-                container_ops.stop(world, *found)
+            if located := world.container_of(task):
+                container_ops.stop(world, *located)
                 if task["DesiredState"] == "remove":
-                    container_ops.remove(world, *found)
+                    container_ops.remove(world, *located)
             if task["Status"]["State"] not in ENDED:
                 set_state(world, task, "shutdown", exit_code=0 if "ContainerStatus" in task["Status"] else None)
             if desired == "remove":

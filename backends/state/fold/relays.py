@@ -26,22 +26,22 @@ def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
     if kind not in _KINDS:
         return listing
     items = cast(Sequence[Service | Network | Config], listing.items)
-    found = {item.id: item for item in items if is_relay(item.name, item.labels)}
-    kept = found
+    relays = {item.id: item for item in items if is_relay(item.name, item.labels)}
+    kept = relays
     if kind is Kind.CONFIG:
         kept = {item.id: item for item in items if isinstance(item, Config) and is_own_config(item)}
-        found |= kept
+        relays |= kept
     if listing.authority and listing.stop is None:
         _store(draft, listing, kept)
-    return replace(listing, items=[item for item in items if item.id not in found]) if found else listing
+    return replace(listing, items=[item for item in items if item.id not in relays]) if relays else listing
 
 
-def _store(draft: SnapshotDraft, listing: Listing, found: dict[str, Service | Network | Config]) -> None:
+def _store(draft: SnapshotDraft, listing: Listing, relays: dict[str, Service | Network | Config]) -> None:
     kind, at, scope = listing.kind, listing.at, listing.scope
     if (draft.listed(kind, listing.node_id, swarm=kind is not Kind.NETWORK) or at) > at:
         return
-    for id in found.keys() | draft.field(_FIELDS[kind]).keys():
-        key, item = Key(kind, id), found.get(id)
+    for id in relays.keys() | draft.field(_FIELDS[kind]).keys():
+        key, item = Key(kind, id), relays.get(id)
         if (scope is not None and id not in scope.ids) or (draft.reported_at(key) or at) > at:
             continue
         put_relay(draft, key, _relay(item) if isinstance(item, Service) else item)

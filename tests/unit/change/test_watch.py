@@ -54,7 +54,7 @@ def test_new_service_converges_after_its_monitor_period() -> None:
     snapshot = _world(*NEW_TASKS)
     # THEN they are watched for five seconds first
     waiting = evaluate_convergence(CREATE, snapshot, elapsed=4.0, steady=1.0)
-    assert (waiting.progress, waiting.running, waiting.wanted, waiting.wait) == (ConvergenceState.WORKING, 2, 2, 4.0)
+    assert (waiting.progress, waiting.running, waiting.desired, waiting.wait) == (ConvergenceState.WORKING, 2, 2, 4.0)
     assert waiting.message == "2 of 2 running; verifying for 5 s."
     assert evaluate_convergence(CREATE, snapshot, elapsed=9.0, steady=5.0).progress is ConvergenceState.CONVERGED
 

@@ -211,12 +211,12 @@ def test_drawings_fit_whatever_the_names(size: tuple[int, int]) -> None:
     names = [one.key for one in snapshot.services.values()]
     flows = [
         Flow(
-            caller=FlowEndpoint(key=one, name="a\x1b[31m"),
+            caller=FlowEndpoint(key=caller, name="a\x1b[31m"),
             called=FlowEndpoint(key=other, name="世界" * 30),
             port=1,
             network="\n網" * 9,
         )
-        for one, other in zip(names, (*names[1:], None), strict=True)
+        for caller, other in zip(names, (*names[1:], None), strict=True)
     ]
     for draw in (buses, path):
         lines = draw(Traffic(since=NOW, flows=tuple(flows)), context(snapshot), names[0] if names else None, *size)

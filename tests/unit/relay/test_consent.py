@@ -93,17 +93,17 @@ class World:
 @contextlib.asynccontextmanager
 async def world(mode=ViaSwarm.ASK):
     async with FakeServer("demo") as server, asyncio.timeout(60):
-        made = World(server, mode)
+        started = World(server, mode)
         try:
-            await made.cluster.start()
-            made.cluster.connect_all()
-            await until(lambda: len(made.cluster.snapshot.links) > 3)
-            await made.cluster.engine_at(made.id("worker-1"))
+            await started.cluster.start()
+            started.cluster.connect_all()
+            await until(lambda: len(started.cluster.snapshot.links) > 3)
+            await started.cluster.engine_at(started.id("worker-1"))
             if mode is not ViaSwarm.ALWAYS:
-                await until(lambda: {"worker-2", "worker-3"} <= made.prompts)
-            yield made
+                await until(lambda: {"worker-2", "worker-3"} <= started.prompts)
+            yield started
         finally:
-            await made.cluster.aclose()
+            await started.cluster.aclose()
 
 
 async def test_consent_covers_only_the_named_nodes_and_withdraws_their_prompts():

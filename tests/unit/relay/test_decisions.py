@@ -54,9 +54,9 @@ def test_an_image_that_the_user_agreed_to_is_kept():
     ],
 )
 def test_a_node_that_cannot_be_served_has_a_reason_and_a_hint(changes, problem):
-    made = plan(replace(NODE, **changes), [task(PINNED)])
-    assert (made.problem, made.image) == (problem, "")
-    assert made.hint
+    decision = plan(replace(NODE, **changes), [task(PINNED)])
+    assert (decision.problem, decision.image) == (problem, "")
+    assert decision.hint
 
 
 def test_an_image_that_never_ran_is_not_borrowed():

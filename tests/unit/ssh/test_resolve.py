@@ -25,10 +25,10 @@ from tests.unit.ssh.ssh_double import until
 def program(request: pytest.FixtureRequest) -> str:
     if request.param == "asyncssh":
         return ""
-    found = shutil.which("ssh")
-    if not found:
+    executable = shutil.which("ssh")
+    if not executable:
         pytest.skip("no ssh here")
-    return found
+    return executable
 
 
 def resolver(

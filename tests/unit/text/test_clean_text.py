@@ -53,9 +53,9 @@ def test_harmless_text_is_unchanged(text: str) -> None:
 def test_accents_are_kept_and_stacked_marks_limited() -> None:
     # GIVEN one accent written apart, and fifty marks on one letter
     # WHEN both are cleaned
-    one, tower = clean("e\u0301"), clean("e" + "\u0301" * 50 + "x")
+    accented, tower = clean("e\u0301"), clean("e" + "\u0301" * 50 + "x")
     # THEN the accent stays, the tower is cut and shows that it was
-    assert one == "é"
+    assert accented == "é"
     assert sum(unicodedata.category(char) == "Mn" for char in tower) <= MAX_MARKS
     assert tower.endswith("�x")
 

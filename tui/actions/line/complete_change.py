@@ -102,13 +102,15 @@ def _complete(text: str, start: int, line: str, at: int, has_verb: bool, line_ct
     head, tail = text[: start + result.start], text[start + result.end :]
     title = f"{OWN_PROGRAM} …" if is_own and not has_verb else _title(result, offered, has_verb)
     words = []
-    for one in offered:
-        blank = "" if one.more or tail.startswith(" ") else " "
-        cursor = len(head) + len(one.text) + (0 if one.more else 1)
-        shown = f"+ create “{one.creates}”" if one.creates else one.text
-        insert = f"{head}{one.text}{blank}{tail}"
+    for candidate in offered:
+        blank = "" if candidate.more or tail.startswith(" ") else " "
+        cursor = len(head) + len(candidate.text) + (0 if candidate.more else 1)
+        shown = f"+ create “{candidate.creates}”" if candidate.creates else candidate.text
+        insert = f"{head}{candidate.text}{blank}{tail}"
         words.append(
-            Suggestion(shown, one.detail, insert, cursor=cursor, typed=typed, title=title, creates=one.creates)
+            Suggestion(
+                shown, candidate.detail, insert, cursor=cursor, typed=typed, title=title, creates=candidate.creates
+            )
         )
     missing = KINDS.get(result.source)
     unlisted = missing if missing is not None and missing not in snapshot.listed else None

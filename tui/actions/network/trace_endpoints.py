@@ -98,7 +98,7 @@ async def run_trace(
     name, port, protocol = parsed
     if not name:
         require_published(snapshot, port, protocol)
-    found = find(snapshot, name, KINDS) if name else ""
-    match = found if isinstance(found, Key) else None
-    ambiguity = found if name and isinstance(found, str) and matches(snapshot, name, KINDS) else ""
+    lookup = find(snapshot, name, KINDS) if name else ""
+    match = lookup if isinstance(lookup, Key) else None
+    ambiguity = lookup if name and isinstance(lookup, str) and matches(snapshot, name, KINDS) else ""
     return await trace(cluster, source, name, port, protocol, match=match, ambiguity=ambiguity, prepare=prepare)

@@ -333,10 +333,10 @@ def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
         return
     names = {status.relay.service for status in ctx.access_status.values() if status.relay is not None}
     runs = {one.run for one in ctx.snapshot.relays.values() if one.name in names}
-    for one in ctx.snapshot.relays.values():
-        if one.node_id == node.id and one.run not in runs:
-            since = f", for {age(one.created, ctx.now)}" if one.created is not None else ""
-            sheet.fact("also", bullet("look"), f"the Swarm link of {one.user or 'another user'}{since}: {one.name}")
+    for relay in ctx.snapshot.relays.values():
+        if relay.node_id == node.id and relay.run not in runs:
+            since = f", for {age(relay.created, ctx.now)}" if relay.created is not None else ""
+            sheet.fact("also", bullet("look"), f"the Swarm link of {relay.user or 'another user'}{since}: {relay.name}")
 
 
 def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus) -> None:

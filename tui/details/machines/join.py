@@ -86,8 +86,8 @@ def status_line(row: JoinCandidate, short: bool = False) -> Line:
         text = "joins when ready"
     if short:
         text = abbreviation or text.split()[0]
-    mark, tone = bullet(symbol)
-    return ((mark, tone), (text, tone if tone in ("err", "warn") else ""))
+    mark, style = bullet(symbol)
+    return ((mark, style), (text, style if style in ("err", "warn") else ""))
 
 
 def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[list[Line], int]:
@@ -171,13 +171,13 @@ def _row(row: JoinCandidate, selected: bool, ctx: RenderContext, wide: bool, cel
 def _cell(check: Check | None, wide: bool, row: JoinCandidate, ctx: RenderContext) -> Line:
     if check is None or check.state is CheckState.NONE:
         return (("·", "faint"),)
-    symbol, tone = _MARKS[check.state]
+    symbol, style = _MARKS[check.state]
     if check.state is CheckState.WAIT:
         shown = f" {duration(max(0, int(ctx.now - row.since)))}" if check.id == "ssh" and wide else ""
-        return ((sym(symbol), tone), (shown, "muted")) if check.id == "ssh" else (("·", "faint"),)
+        return ((sym(symbol), style), (shown, "muted")) if check.id == "ssh" else (("·", "faint"),)
     short = check.short if wide or check.short in ("→", "←", "⇄") else ""
-    loud = tone if tone in ("err", "warn") else "muted"
-    return ((sym(symbol), tone), (f" {short}" if short else "", loud))
+    loud = style if style in ("err", "warn") else "muted"
+    return ((sym(symbol), style), (f" {short}" if short else "", loud))
 
 
 def _detail_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
@@ -250,12 +250,12 @@ def _findings(row: JoinCandidate, cells: int) -> list[Line]:
     number = 0
     seen: set[str] = set()
     for check in _worst_first(row):
-        symbol, tone = _MARKS[check.state] if check.state is not CheckState.OK else _MARKS[CheckState.UNKNOWN]
+        symbol, style = _MARKS[check.state] if check.state is not CheckState.OK else _MARKS[CheckState.UNKNOWN]
         if check.message in seen and not check.fix:
             continue  # same message for another port
         seen.add(check.message)
         label = "ports" if check.state in (CheckState.OK, CheckState.UNKNOWN) and "/" in check.id else check.id
-        head = line((f"  {sym(symbol)} ", tone), (label.ljust(10), tone if tone in ("err", "warn") else "muted"))
+        head = line((f"  {sym(symbol)} ", style), (label.ljust(10), style if style in ("err", "warn") else "muted"))
         for index, text in enumerate(wrap(check.message, max(20, cells - 15))):
             out.append(line(head if index == 0 else " " * 14, text))
         if check.fix:

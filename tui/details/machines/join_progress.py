@@ -35,13 +35,13 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     progress = row.progress
     assert progress is not None
     out = [rule("Joining", row.name, cells), BLANK, *_steps(progress, cells), BLANK]
-    tone = {
+    color = {
         JoinPhase.PENDING: "warn",
         JoinPhase.REFUSED: "err",
         JoinPhase.GAVE_UP: "err",
         JoinPhase.JOINED: "strong",
     }.get(progress.phase, "")
-    out += paragraph(progress.message, tone, cells)
+    out += paragraph(progress.message, color, cells)
     if progress.phase in (JoinPhase.PENDING, JoinPhase.GAVE_UP):
         out += _pending_rows(row, progress, ctx, cells)
     else:

@@ -136,25 +136,25 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
     canvas.text(2, 1, "NETWORK", "muted")
     for side, x in at.items():
         stack, name = (cut_text(word, step - 1, "m") for word in graph.name(side))
-        tone = "onaccent on_accent bold" if side == focus else "" if graph.has_traffic(side) else "muted"
+        color = "onaccent on_accent bold" if side == focus else "" if graph.has_traffic(side) else "muted"
         canvas.text(x - width(stack) // 2, 0, stack, "muted")
-        canvas.text(x - width(name) // 2, 1, name, tone)
+        canvas.text(x - width(name) // 2, 1, name, color)
     tops = _tops(on, lanes, at, focus, height)
     ends = {side: max((top for name, top in tops.items() if side in on[name]), default=0) for side in at}
     for name, top in tops.items():
-        tone = "bold" if focus in on[name] else "" if lanes[name] else "muted"
-        canvas.text(2, top, cut_text(clean(name), _LABELS - 3, "m"), tone)
+        color = "bold" if focus in on[name] else "" if lanes[name] else "muted"
+        canvas.text(2, top, cut_text(clean(name), _LABELS - 3, "m"), color)
         canvas.text(_LABELS, top, sym("bus") * (cells - _LABELS - 2), "line")
         talking = {side for lane in lanes[name] for pair in lane for side in (pair.caller, pair.called)}
         for side, x in at.items():
-            tone = "accent" if side == focus else "line"
+            color = "accent" if side == focus else "line"
             if side in on[name]:
                 canvas.text(x, top, sym("ok"), "accent" if side == focus else "" if side in talking else "muted")
             elif top < ends[side]:
                 canvas.text(x, top, sym("cross"), "line")
             for row in range(top + 1, top + 1 + len(lanes[name])):
                 if top < ends[side] or side in talking:
-                    canvas.text(x, row, sym("tap"), tone)
+                    canvas.text(x, row, sym("tap"), color)
         for row, lane in enumerate(lanes[name], top + 1):
             for pair in lane:
                 _arrow(canvas, row, at[pair.caller], at[pair.called], pair, focus in (pair.caller, pair.called))
@@ -202,8 +202,8 @@ def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
     network = relations(ctx.snapshot).network(name)
     if network is None or network.ingress:
         return ("routing mesh" if network is not None else ""), "muted"
-    use, tone = address_use(network, ctx.snapshot)
-    return (f"{use.used} of {use.size} {sym('look')}", "warn") if tone and use.size else ("", "")
+    use, color = address_use(network, ctx.snapshot)
+    return (f"{use.used} of {use.size} {sym('look')}", "warn") if color and use.size else ("", "")
 
 
 def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
@@ -221,13 +221,13 @@ def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, in
 
 
 def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bool) -> None:
-    tone = "accent" if own else "muted"
+    color = "accent" if own else "muted"
     shaft, count = sym("heavy") * (abs(end - start) - 2), f" {pair.label} "
     if start < end:
-        canvas.text(start, y, f"{sym('ok')}{shaft}{sym('more')}", tone)
+        canvas.text(start, y, f"{sym('ok')}{shaft}{sym('more')}", color)
         canvas.text(start + 3, y, count, "strong bold")
     else:
-        canvas.text(end + 1, y, f"◂{shaft}{sym('ok')}", tone)
+        canvas.text(end + 1, y, f"◂{shaft}{sym('ok')}", color)
         canvas.text(start - 2 - len(count), y, count, "strong bold")
 
 

@@ -53,12 +53,12 @@ BUILT_IN = {
 }
 
 
-def used_line(use: AddressUse, tone: str = "") -> Line:
+def used_line(use: AddressUse, style: str = "") -> Line:
     """Formats address usage as ``12 of 253``, coloured when the subnet is filling up."""
     if use.size is None:
         return ((number(use.used), "muted"),) if use.used else ()
     sign = "~" if use.estimated and use.used else ""
-    return ((sign, "muted"), (number(use.used), f"{tone} bold" if tone else ""), (f" of {number(use.size)}", "muted"))
+    return ((sign, "muted"), (number(use.used), f"{style} bold" if style else ""), (f" of {number(use.size)}", "muted"))
 
 
 def network_state_line(network: Network, ctx: RenderContext) -> Line:
@@ -108,7 +108,7 @@ def _scope(network: Network, snapshot: Snapshot) -> str:
 
 
 def _addresses(sheet: Sheet, network: Network) -> None:
-    use, tone = address_use(network, sheet.ctx.snapshot)
+    use, style = address_use(network, sheet.ctx.snapshot)
     configs = network.ipam.configs
     if not configs and use.size is None:
         return
@@ -118,7 +118,7 @@ def _addresses(sheet: Sheet, network: Network) -> None:
         if index == 0 and use.size:
             text = f"  {number(use.used)} used, {number(use.free)} free"
             cells = max(8, min(30, sheet.cells - width(config.subnet) - 3 - width(text)))
-            bar = line("   ", gauge(use.used, use.size, cells, tone or "ok"), text)
+            bar = line("   ", gauge(use.used, use.size, cells, style or "ok"), text)
         sheet.text(line(config.subnet, bar), hang=2)
         reserved = (labelled("reserved", f"{address} {name}") for name, address in config.aux.items())
         facts = spaced(labelled("gateway", host(config.gateway)), labelled("range", config.ip_range), *reserved)
@@ -205,14 +205,14 @@ def _driver(sheet: Sheet, network: Network) -> None:
 
 
 def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    use, tone = address_use(network, ctx.snapshot)
+    use, style = address_use(network, ctx.snapshot)
     related = relations(ctx.snapshot)
     services = [s.name for s in related.services_on(network)]
     endpoints = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
     ends = [f"{r.name} {host(r.ipv4)}" for r in endpoints]
     bar: Line = ()
     if use.size:
-        bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), tone), "  ", used_line(use, tone))
+        bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), style), "  ", used_line(use, style))
     return (
         one_row("state", network_state_line(network, ctx), cells=cells),
         one_row("scope", _scope(network, ctx.snapshot), cells=cells),

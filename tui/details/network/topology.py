@@ -196,9 +196,9 @@ class TopologyModel:
             if network.id not in on:
                 parts.append((fit("·", COLUMN), "line"))
                 continue
-            tone = "accent" if own and network.id in near else ""
+            color = "accent" if own and network.id in near else ""
             text = _last_octet(vips[network.id]) if network.id in vips else "dnsrr" * (service.endpoint_mode == "dnsrr")
-            parts += [(sym("ok"), tone), (fit(f" {text}", COLUMN - 1), "muted")]
+            parts += [(sym("ok"), color), (fit(f" {text}", COLUMN - 1), "muted")]
         row = tuple(parts)
         if selected:
             return tuple((text, f"{style} on_sel".strip()) for text, style in fit(row, cells))
@@ -266,8 +266,8 @@ def _notes(service: Service, networks: Sequence[Network], ctx: RenderContext) ->
     if any(n.ingress for n in relations(ctx.snapshot).networks_of(service)):
         notes.append((("ingress carries published ports only; services cannot reach each other over it.", "muted"),))
     for network in networks:
-        use, tone = address_use(network, ctx.snapshot)
-        if tone:
+        use, color = address_use(network, ctx.snapshot)
+        if color:
             problem = f"is nearly full: {use.used} of {use.size}" if use.size else "has no subnet"
             notes.append(line(bullet("look"), f"{network.name} {problem}"))
     return notes

@@ -15,7 +15,7 @@ from tui.text.fit import cut_line, fit, fit_image, image_line, line_width
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import gauge, sym
 
-#: (symbol, tone) of a phase.
+#: (symbol, style) of a phase.
 PHASES: Mapping[Phase, tuple[str, str]] = {
     Phase.UPDATING: ("changing", "chg"),
     Phase.ROLLING_BACK: ("changing", "warn"),
@@ -26,7 +26,7 @@ PHASES: Mapping[Phase, tuple[str, str]] = {
     Phase.FAILED: ("fail", "err"),
     Phase.DONE: ("ok", "ok"),
 }
-#: (symbol, tone, label below the gauge) of a step.
+#: (symbol, style, label below the gauge) of a step.
 STEPS: Mapping[ReplicaStep, tuple[str, str, str]] = {
     ReplicaStep.DONE: ("check", "ok", "new"),
     ReplicaStep.MONITORING: ("changing", "chg", "new"),
@@ -51,14 +51,14 @@ _COUNTS = 44
 
 def phase_line(run: Rollout) -> Line:
     """Formats a rollout's phase with its symbol, such as ``◐ updating``."""
-    name, tone = PHASES[run.phase]
-    return ((sym(name), tone), (f" {run.phase}", "" if tone == "ok" else f"{tone} bold"))
+    name, style = PHASES[run.phase]
+    return ((sym(name), style), (f" {run.phase}", "" if style == "ok" else f"{style} bold"))
 
 
 def step_line(step: ReplicaStep) -> Line:
     """Formats how far a replica has got in a rolling update, such as ``✓ done``."""
-    name, tone, _ = STEPS[step]
-    return ((sym(name), tone), (f" {step}", tone if tone in ("err", "warn", "chg") else ""))
+    name, style, _ = STEPS[step]
+    return ((sym(name), style), (f" {step}", style if style in ("err", "warn", "chg") else ""))
 
 
 def tag(image: str) -> str:
@@ -149,20 +149,20 @@ _ENDS = MappingProxyType({"pause": ("pause", "pauses the update"), "rollback": (
 def failures_line(run: Rollout) -> Line:
     """Formats the failure count and limit: ``1 failure of 2 allowed before rollback``."""
     count = plural(run.failures, "failure")
-    tone = "err bold" if run.failures else "muted"
+    style = "err bold" if run.failures else "muted"
     if run.service.update is None:
-        return ((count, tone),) if run.failures else ()
+        return ((count, style),) if run.failures else ()
     if run.allowed is None:
         text = "continues on failure"
-        return line((count, tone), (f"; {text}", "muted")) if run.failures else ((text, "muted"),)
+        return line((count, style), (f"; {text}", "muted")) if run.failures else ((text, "muted"),)
     noun, verb = _ENDS.get(run.action, (run.action, f"triggers {run.action}"))
     if run.phase in (Phase.PAUSED, Phase.ROLLBACK_PAUSED) or (run.phase.is_rollback and run.failures):
-        return line((count, tone), (f", {run.allowed or 'none'} allowed", "muted"))
+        return line((count, style), (f", {run.allowed or 'none'} allowed", "muted"))
     if run.phase in (Phase.ROLLED_BACK, Phase.DONE):
         return ((count, "muted"),) if run.failures else ()
     if run.failures or run.allowed:
         return line(
-            (count if run.failures else "no failure", tone), (f" of {run.allowed} allowed before {noun}", "muted")
+            (count if run.failures else "no failure", style), (f" of {run.allowed} allowed before {noun}", "muted")
         )
     return ((f"the first failure {verb}", "muted"),)
 
@@ -178,8 +178,8 @@ def head_lines(run: Rollout, ctx: RenderContext, cells: int, changed_settings: S
     """Renders the rollout page's header, always six rows so that the content below does not move."""
     first = spaced(phase_line(run), change_line(run, cells - 50, changed_settings), time_line(run, ctx), gap=6)
     reason = cause(run)
-    tone = PHASES[run.phase][1] if not run.phase.in_progress else "err"
-    below: Line = line(" " * _LABEL, (reason, tone)) if reason else BLANK
+    style = PHASES[run.phase][1] if not run.phase.in_progress else "err"
+    below: Line = line(" " * _LABEL, (reason, style)) if reason else BLANK
     bars, labels = _gauge(run, ctx, cells)
     counts, failed = counts_line(run), failures_line(run)
     return (
@@ -200,8 +200,8 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
         bars: list[Span] = []
         labels: list[Span] = []
         for replica in run.replicas:
-            _, tone, _ = STEPS[replica.step]
-            bars += [(sym("heavy") * (SEGMENT - 1), "line" if tone == "off" else tone), (" ", "")]
+            _, style, _ = STEPS[replica.step]
+            bars += [(sym("heavy") * (SEGMENT - 1), "line" if style == "off" else style), (" ", "")]
             labels += fit(lane_label(replica, run, ctx), SEGMENT)
         return (*label, *bars), (*pad, *labels)
     wide = max(10, min(60, room))
@@ -211,14 +211,14 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
 
 def lane_label(replica: Replica, run: Rollout, ctx: RenderContext) -> Line:
     """Formats one replica's status in a rolling update, such as ``4 ◐ retry`` for replica 4."""
-    name, tone, label = STEPS[replica.step]
+    name, style, label = STEPS[replica.step]
     if replica.step is ReplicaStep.DONE:
         unchanged = replica.current is not None and not run.sides.is_new(replica.current)
         label = "back" if run.phase.is_rollback else "runs" if unchanged or run.service.update is None else "new"
     who = str(replica.slot) if replica.slot else fit(ctx.snapshot.node_name(replica.node_id), 7, truncate="m").rstrip()
-    bold = f"{tone} bold" if tone in ("err", "warn") else tone if tone == "chg" else ""
+    bold = f"{style} bold" if style in ("err", "warn") else style if style == "chg" else ""
     suffix = "" if not replica.slot and len(who) > 3 else f" {label}"
-    return line((f"{who} ", ""), (sym(name), tone), (suffix, bold))
+    return line((f"{who} ", ""), (sym(name), style), (suffix, bold))
 
 
 def step_counts(run: Rollout) -> Line:

@@ -49,13 +49,13 @@ class CurrentRevision(Struct, frozen=True):
         if self.changed_by:
             return ("changing",)
         drift, failed = self.drift, self.status == "failed"
-        found = {
+        conditions = {
             "failed": failed,
             "drifted": drift and drift.by_hand,
             "reverted": drift and drift.rolled_back and not failed,
             "unknown": drift and drift.problem,
         }
-        return tuple(word for word, applies in found.items() if applies)
+        return tuple(word for word, applies in conditions.items() if applies)
 
 
 def current_revision(stack: Stack, ctx: RenderContext) -> CurrentRevision:
@@ -141,8 +141,8 @@ def add_drift(sheet: Sheet, current: CurrentRevision) -> None:
 def add_changes(sheet: Sheet, changes: Sequence[ServiceChange], stack: str, limit: int = 0) -> None:
     """Adds each service of a comparison with its values, or with the first ``limit`` of them."""
     for change in changes:
-        mark, tone, word = _MARKS[change.action]
-        sheet.text((f"{mark} ", tone), (change.name.removeprefix(f"{stack}_"), "strong"), (word and f" {word}", tone))
+        mark, style, word = _MARKS[change.action]
+        sheet.text((f"{mark} ", style), (change.name.removeprefix(f"{stack}_"), "strong"), (word and f" {word}", style))
         shown = change.values[:limit] if limit else change.values
         for value in shown:
             sheet.text(_value_line(value), indent=4, hang=2)

@@ -55,7 +55,7 @@ def stack_tasks(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
     """Returns the running and desired task counts over all of the stack's services."""
     health = services_health(ctx.snapshot, ctx.now)
     healths = [health[s.id] for s in stack_services(stack, ctx.snapshot) if s.id in health]
-    return sum(h.running for h in healths), sum(h.wanted for h in healths if h.state != "complete")
+    return sum(h.running for h in healths), sum(h.desired for h in healths if h.state != "complete")
 
 
 def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
@@ -95,7 +95,7 @@ def _short(name: str, stack: str) -> str:
 
 
 def _replicas(h: ServiceHealth) -> str:
-    return f"{h.wanted}/{h.wanted}" if h.state == "complete" else h.replicas
+    return f"{h.desired}/{h.desired}" if h.state == "complete" else h.replicas
 
 
 def _service_row(service: Service, h: ServiceHealth | None, stack: str) -> tuple[Line | str, ...]:

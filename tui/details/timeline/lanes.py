@@ -42,7 +42,7 @@ _STARTS = (
     LaneSymbol("▲", "!", "warn", "warning"),
     LaneSymbol("◐", "~", "chg", "change"),
 )
-_LASTING = tuple(LaneSymbol("━", "=", tone, "lasting") for tone in ("err", "warn", "chg"))
+_LASTING = tuple(LaneSymbol("━", "=", color, "lasting") for color in ("err", "warn", "chg"))
 _AFFECTED = LaneSymbol("┼", "+", "warn", "affected")
 _DOWN = LaneSymbol("█", "#", "err", "down")
 _PARTIAL = LaneSymbol("·", ".", "muted", "partial")

@@ -13,7 +13,7 @@ from tui.forms.spec import FormData
 from tui.forms.values import values_of
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Returns the values that prefill the ``docker run`` form when a container is duplicated.
 
     Settings that only repeat the defaults of the container's image are left out.
@@ -33,4 +33,4 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     return FormData(values=values, note="\n".join(filter(None, notes)))
 
 
-SPEC = replace(run.SPEC, id="container-again", title="run a duplicate", gather=gather, first="name")
+SPEC = replace(run.SPEC, id="container-again", title="run a duplicate", fetch_data=fetch_data, first="name")

@@ -17,7 +17,7 @@ NODE = Flag("node", types.STRING, "Node to run it on", Section.BASIC, source=Sou
 FIELDS = {
     **{name: SERVICE_FIELDS[name] for name in ("env", "mount", "label", "cap-add", "cap-drop", "no-healthcheck")},
     "IMAGE": replace(
-        SERVICE_FIELDS["IMAGE"], about="NAME:TAG. The node pulls it first if it is missing.", below=lambda _: None
+        SERVICE_FIELDS["IMAGE"], extra_help="NAME:TAG. The node pulls it first if it is missing.", below=lambda _: None
     ),
     "COMMAND": replace(SERVICE_FIELDS["COMMAND"], hint=facts.command_hint),
     "node": FieldSpec(

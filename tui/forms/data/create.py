@@ -142,9 +142,9 @@ def values_of_stored(inspected: Json) -> tuple[str, dict[str, tuple[str, ...]]]:
     return str(nested(inspected, "Spec", "Name")), {name: texts for name, texts in values.items() if any(texts)}
 
 
-async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def _fetch_original(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     return FormData(values=values_of_stored(await cluster.inspect(scope[-1]))[1])
 
 
 CONFIG, SECRET = _spec(ConfigCreate), _spec(SecretCreate)
-DUPLICATE = replace(CONFIG, id="config-duplicate", title="duplicate", gather=_gather_copy, first="CONFIG")
+DUPLICATE = replace(CONFIG, id="config-duplicate", title="duplicate", fetch_data=_fetch_original, first="CONFIG")

@@ -53,7 +53,7 @@ def _stored(view: FormView) -> Stored:
     return stored
 
 
-async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def _fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     key, snapshot = scope[-1], cluster.snapshot
     noun = key.kind.value
     users = relations(snapshot).users(key).services
@@ -180,7 +180,7 @@ def _next(spec: FormSpec) -> FormSpec:
         extra=replace(spec.extra, flags=(*spec.extra.flags, _SERVICES)),
         first="text",
         side=_side,
-        gather=_gather,
+        fetch_data=_fetch_data,
         build=_build,
         edit=EditCallbacks(impact=_impact),
         done=_done,

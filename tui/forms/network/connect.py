@@ -208,7 +208,7 @@ def seen_from_node(view: FormView) -> Snapshot:
 
     This matters because a name such as ``bridge`` means a different network on each node.
     """
-    extra = view.gathered.extra
+    extra = view.fetched.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot
     container = find_container(snapshot, view.text("CONTAINER")) if view.text("CONTAINER") else None
     return seen_from(snapshot, container.node_id) if container is not None else snapshot
@@ -223,7 +223,7 @@ def node_of(view: FormView) -> str:
     return container.node_id if container is not None else ""
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the networks from all connected nodes."""
     return FormData(extra=await survey(cluster))
 
@@ -244,7 +244,7 @@ SPEC = FormSpec(
         "NETWORK": FieldSpec(hint=network_hint, below=network_below, suggest=network_list),
         "CONTAINER": FieldSpec(suggest=container_list),
         "alias": FieldSpec(
-            about="A DNS name of the container on this network, besides its name and its short ID.",
+            extra_help="A DNS name of the container on this network, besides its name and its short ID.",
             hint=alias_hint,
         ),
         "ip": _address_field("ip", 4),
@@ -261,7 +261,7 @@ SPEC = FormSpec(
     sections={Section.OPTIONS: "Links, options", Section.BASIC: "Names"},
     engine=TargetEngine(node_of, seen_from_node),
     side=side,
-    gather=gather,
+    fetch_data=fetch_data,
     done=_done,
 )
 
@@ -274,8 +274,8 @@ def spec_for(kind: Kind, why_fixed: str) -> FormSpec:
     names = ("CONTAINER", "NETWORK") if kind is Kind.CONTAINER else ("NETWORK", "CONTAINER")
     return replace(
         SPEC,
-        fields={**SPEC.fields, names[0]: replace(SPEC.fields[names[0]], fixed=why_fixed)},
+        fields={**SPEC.fields, names[0]: replace(SPEC.fields[names[0]], read_only_reason=why_fixed)},
         essentials=(*names, "alias", "ip", "gw-priority"),
-        gather=None,
+        fetch_data=None,
         engine=TargetEngine(node_of, lambda view: view.ctx.snapshot),
     )

@@ -31,7 +31,7 @@ FIELDS = {
     "NETWORK": FieldSpec("Name", hint=free_hint("NETWORK"), placeholder="network-not-typed-yet"),
     "driver": FieldSpec(hint=facts.driver_hint, below=facts.driver_below, choices=facts.drivers),
     "subnet": FieldSpec(
-        about="IPv4 and IPv6; each has its own gateway and range.",
+        extra_help="IPv4 and IPv6; each has its own gateway and range.",
         hint=facts.subnet_hint,
         offer=facts.subnet_offer,
         suggest=facts.subnet_list,
@@ -47,10 +47,10 @@ FIELDS = {
         hint=facts.range_hint,
     ),
     "attachable": FieldSpec(
-        about="Standalone containers can connect to it too, not only services.", below=facts.attachable_below
+        extra_help="Standalone containers can connect to it too, not only services.", below=facts.attachable_below
     ),
     "encrypted": FieldSpec(
-        about="Uses IPsec, which reduces throughput. Needs IP protocol 50 (ESP) between the nodes.",
+        extra_help="Uses IPsec, which reduces throughput. Needs IP protocol 50 (ESP) between the nodes.",
         hint=facts.encrypted_hint,
     ),
     "mtu": FieldSpec(
@@ -67,14 +67,14 @@ FIELDS = {
     "opt": FieldSpec("Other options", suggest=facts.option_list),
     "label": FieldSpec("Labels"),
     "ipam-opt": FieldSpec("IPAM options"),
-    "config-only": FieldSpec(about="Holds only node-local settings, from which swarm networks are created."),
+    "config-only": FieldSpec(extra_help="Holds only node-local settings, from which swarm networks are created."),
     "config-from": FieldSpec(
-        about="Name of the config-only network that holds this network's settings on each node.",
+        extra_help="Name of the config-only network that holds this network's settings on each node.",
         suggest=facts.config_list,
     ),
     "ingress": FieldSpec("Routing mesh", "Carries published ports to every node; a swarm has one."),
     "scope": FieldSpec(
-        about="Scope swarm lets services use a macvlan or ipvlan; each node needs a config-only network."
+        extra_help="Scope swarm lets services use a macvlan or ipvlan; each node needs a config-only network."
     ),
 }
 
@@ -119,7 +119,7 @@ def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
     return replace(finding, flag=name) if name and finding.key not in typed else finding
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the routes and interfaces of all reachable nodes, for the ``docker network create`` form.
 
     The form uses them to check the user's input, for example for a subnet that overlaps a node's route.
@@ -160,5 +160,5 @@ SPEC = FormSpec(
     side=facts.side,
     checks=facts.checks,
     compiled=lambda request, around: new_network(request, around.api_version),
-    gather=gather,
+    fetch_data=fetch_data,
 )

@@ -46,7 +46,7 @@ def known_routes(view: FormView) -> KnownRoutes:
 
     The result also lists the nodes that were not checked.
     """
-    extra = view.gathered.extra
+    extra = view.fetched.extra
     return extra if isinstance(extra, KnownRoutes) else KnownRoutes()
 
 
@@ -160,7 +160,7 @@ def subnet_hint(view: FormView) -> Line | None:
     if any(f.severity > Severity.NOTE for f in view.errors("subnet")):
         return None
     size = size_of(texts[0]) if len(texts) == 1 else plural(len(texts), "subnet")
-    return good(size) if view.gathered.extra else quiet(size)  # no check mark until the routes are read
+    return good(size) if view.fetched.extra else quiet(size)  # no check mark until the routes are read
 
 
 def subnet_offer(view: FormView) -> FieldOffer | None:
@@ -427,7 +427,7 @@ def _overlaps(view: FormView, cells: int) -> list[Line]:
         rows += wrap_line(line(("? ", "muted"), f"{name:<17} ", (why, "muted")), cells, indent=2)
     if len(known_routes(view).missing) > 4:
         rows.append(quiet(f"? and {len(known_routes(view).missing) - 4} more not checked"))
-    if not view.gathered.extra:
+    if not view.fetched.extra:
         rows.append(quiet("reading the nodes' routes"))
     return rows
 

@@ -25,7 +25,7 @@ def _to_flags(values: Values) -> Values:
     return {**create.to_flags(values), **_INGRESS_VALUES}
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Returns the data for the "replace ingress network" form, prefilled with the network's current settings."""
     snapshot = cluster.snapshot
     old, names = ingress_of(snapshot), [service.name for service in publishers(snapshot)]
@@ -39,7 +39,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
         if names
         else ""
     )
-    return altered(await create.gather(cluster, scope), values=values, note=note)
+    return altered(await create.fetch_data(cluster, scope), values=values, note=note)
 
 
 def _without_old(view: FormView) -> Snapshot:
@@ -60,6 +60,6 @@ SPEC = altered(
     first="subnet",
     extra=altered(create.SPEC.extra, flags=_EXTRA, to_flags=_to_flags),
     engine=TargetEngine(snapshot=_without_old),
-    gather=gather,
+    fetch_data=fetch_data,
     build=lambda view, request: replace_ingress(request, view.ctx.snapshot),
 )

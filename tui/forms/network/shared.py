@@ -170,7 +170,7 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
             part = subnets.read(text + ending) if text else subnet
             if part is None or not _within(part, subnet):
                 errors.append(error(f"{text} is not within {subnet}.", name, example.removesuffix(ending)))
-    if subnet is None and not texts and view.gathered.extra is not None:
+    if subnet is None and not texts and view.fetched.extra is not None:
         whose = f"VLAN {vlan}" if vlan else "the LAN"
         errors.append(error(f"The subnet of {whose} is unknown.", "subnet", "such as 10.30.130.0/24"))
     if pool is not None and not split_pool(pool, len(rows)):
@@ -179,7 +179,7 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
     if (
         rows
         and all(row.allocation is not None and row.allocation.skip_reason for row in rows)
-        and view.gathered.extra is not None
+        and view.fetched.extra is not None
     ):
         errors.append(
             error("Cannot create the network: every node is skipped.", rows[0].field, "use an interface, such as eth0")
@@ -250,9 +250,9 @@ _FIELDS = {
     "vlan": FieldSpec(
         "VLAN", "Docker creates a subinterface: eth0.130 for VLAN 130.", hint=_default_hint("vlan", lambda _: "none")
     ),
-    "subnet": FieldSpec(about="The subnet of the LAN.", hint=_default_hint("subnet", _subnet)),
+    "subnet": FieldSpec(extra_help="The subnet of the LAN.", hint=_default_hint("subnet", _subnet)),
     "gateway": FieldSpec(
-        about="The router of the LAN.",
+        extra_help="The router of the LAN.",
         hint=_default_hint("gateway", lambda view: subnet[1] if (subnet := _subnet(view)) is not None else None),
     ),
     "ip-range": FieldSpec(

@@ -301,7 +301,7 @@ def impact(view: FormView) -> Line | None:
     return line(("no task restarts", "muted"), (f"   {send}", "strong bold"), (" update", "muted"))
 
 
-async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def _fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     return FormData(original=original_of(await _read(cluster, scope)))
 
 
@@ -322,7 +322,7 @@ def _rebase(view: FormView, spec: Any, version: int) -> Original:
     return original_of(now)
 
 
-async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def _fetch_original(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     stored = await _read(cluster, scope)
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     values.pop("name", None)
@@ -339,7 +339,7 @@ def key_of(request: Request, snapshot: Snapshot) -> Key | None:
 
 def _fields() -> dict[str, FieldSpec]:
     fields = {**create.FIELDS, "force": FieldSpec("Force restart"), "name": FieldSpec()}
-    return fields | {name: replace(fields.get(name, FieldSpec()), fixed=why) for name, why in FIXED.items()}
+    return fields | {name: replace(fields.get(name, FieldSpec()), read_only_reason=why) for name, why in FIXED.items()}
 
 
 _HIDDEN = frozenset({"env-file"})
@@ -352,8 +352,8 @@ SPEC = replace(
     extra=ExtraFields((UPDATE["force"],)),
     hidden=_HIDDEN,
     side=side,
-    gather=_gather,
+    fetch_data=_fetch_data,
     build=_update,
     edit=EditCallbacks(specs=specs, impact=impact, fill=values_after, key_of=key_of, rebase=_rebase),
 )
-DUPLICATE = replace(create.SPEC, id="service-duplicate", title="duplicate", gather=_gather_copy, first="name")
+DUPLICATE = replace(create.SPEC, id="service-duplicate", title="duplicate", fetch_data=_fetch_original, first="name")

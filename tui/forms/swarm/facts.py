@@ -40,7 +40,7 @@ class MachineNetwork:
 
 def machine(view: FormView) -> MachineNetwork:
     """Returns the network interfaces and ports of the engine's host; empty until they have loaded."""
-    extra = view.gathered.extra
+    extra = view.fetched.extra
     return extra if isinstance(extra, MachineNetwork) else MachineNetwork()
 
 
@@ -70,9 +70,9 @@ def _data_port(view: FormView) -> int:
 def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Returns the IP addresses of the engine's host as completions, the best one to advertise first."""
     return tuple(
-        Candidate(one.text, f"{one.interface}, /{one.prefix}, mtu {one.mtu or '?'}: {one.note}")
-        for one in machine(view).addresses
-        if typed in one.text or typed in one.interface or typed == view.text(view.focused)
+        Candidate(address.text, f"{address.interface}, /{address.prefix}, mtu {address.mtu or '?'}: {address.note}")
+        for address in machine(view).addresses
+        if typed in address.text or typed in address.interface or typed == view.text(view.focused)
     )
 
 
@@ -165,7 +165,7 @@ def pools(view: FormView) -> tuple[str, ...]:
 @cached
 def free_pools(view: FormView) -> tuple[str, ...]:
     """Suggests address pools for the swarm that overlap no subnet already in use on the machine."""
-    used = subnets.used_subnets(view.snapshot, view.gathered.routes)
+    used = subnets.used_subnets(view.snapshot, view.fetched.routes)
     return tuple(text for base, size in POOLS for text in subnets.free_subnets(used, ((base, size),), 1))
 
 
@@ -174,7 +174,7 @@ def overlapped(view: FormView) -> str:
 
     The text gives the subnet and what uses it.
     """
-    used = subnets.used_subnets(view.snapshot, view.gathered.routes)
+    used = subnets.used_subnets(view.snapshot, view.fetched.routes)
     for text in pools(view):
         pool = subnets.read(text)
         for other in subnets.overlapping(pool, used) if pool is not None else ():

@@ -19,7 +19,7 @@ from tui.forms.swarm import facts
 #: Fields that ``swarm update`` has too.
 SETTINGS = {
     "autolock": FieldSpec(
-        about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
+        extra_help="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
     ),
     "cert-expiry": FieldSpec("Certificate expiry", "Node certificates are renewed automatically."),
     "task-history-limit": FieldSpec("Task history", "Past tasks kept for each replica."),
@@ -66,11 +66,11 @@ FIELDS = {
         "Subnet size", "Prefix length of overlay subnets: 24 gives about 250 addresses.", hint=facts.size_hint
     ),
     "availability": FieldSpec(
-        about="active accepts tasks, pause accepts no new ones, drain runs none.",
+        extra_help="active accepts tasks, pause accepts no new ones, drain runs none.",
         hint=facts.availability_hint,
     ),
     "force-new-cluster": FieldSpec(
-        about="Only after losing quorum: keeps the swarm's state and makes this node its only manager."
+        extra_help="Only after losing quorum: keeps the swarm's state and makes this node its only manager."
     ),
 }
 
@@ -79,7 +79,7 @@ FIELDS = {
 _OUTSIDE = "192.0.2.1"
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the data that the ``swarm init`` form needs: the host's interfaces, routes and ports."""
     routes = await cluster.routes.fetch(force=True)
     node_id = cluster.snapshot.node_id
@@ -129,5 +129,5 @@ SPEC = FormSpec(
     sections={Section.BASIC: "Recovery", Section.SWARM: "Raft, tasks, CA"},
     side=facts.side,
     checks=facts.checks,
-    gather=gather,
+    fetch_data=fetch_data,
 )

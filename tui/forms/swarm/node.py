@@ -36,7 +36,7 @@ def field_values(node: Node) -> dict[str, tuple[str, ...]]:
     return {**values, **({"label": labels} if labels else {})}
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None:
         return FormData(problem="No node is selected.")
@@ -226,7 +226,7 @@ SPEC = FormSpec(
     button="Update",
     essentials=("NODE", "label", "availability", "role"),
     fields={
-        "NODE": FieldSpec(fixed="The name of a node is the host name of its machine."),
+        "NODE": FieldSpec(read_only_reason="The name of a node is the host name of its machine."),
         "label": FieldSpec(
             "Labels",
             "zone=a, disk=ssd: services select them by constraints like node.labels.zone==a.",
@@ -234,15 +234,15 @@ SPEC = FormSpec(
             suggest=_label_list,
         ),
         "availability": FieldSpec(
-            about="active accepts tasks, pause accepts no new ones, drain moves its tasks to other nodes."
+            extra_help="active accepts tasks, pause accepts no new ones, drain moves its tasks to other nodes."
         ),
-        "role": FieldSpec(about="Managers need a quorum, so an odd number of them is best."),
+        "role": FieldSpec(extra_help="Managers need a quorum, so an odd number of them is best."),
     },
     hidden=frozenset({"label-add", "label-rm"}),
     first="label",
     extra=ExtraFields((LABEL,), _to_flags),
     side=side,
-    gather=gather,
+    fetch_data=fetch_data,
     build=build,
     edit=EditCallbacks(fill=fill, key_of=key_of, rebase=rebase),
 )

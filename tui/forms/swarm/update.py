@@ -53,7 +53,7 @@ def field_values(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
     return {name: (text,) for name, text in values.items()}
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the swarm's current settings."""
     swarm = as_object(await cluster.engine.call("GET", "/swarm"))
     spec = swarm.get("Spec")
@@ -134,7 +134,7 @@ SPEC = FormSpec(
     },
     sections={Section.SWARM: "Raft, tasks, CA"},
     side=side,
-    gather=gather,
+    fetch_data=fetch_data,
     done=lambda *_: Location("tokens"),
     build=build,
     edit=EditCallbacks(),

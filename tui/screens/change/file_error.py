@@ -41,7 +41,7 @@ class FileErrorDialog(Dialog):
 
     status = "nothing has been sent"
     docked = False
-    tone = "err"
+    border_color = "err"
     confirm_act, confirm_label = "again", "reload"
 
     def __init__(self, ui: TerminalUi, errors: Sequence[FlagError], retry: Callable[[Request | None], None]) -> None:

@@ -149,7 +149,7 @@ class FixDialog(ConfirmDialog):
         super().__init__(ui, answer, fix.node if is_typed and not self._obstacle else None)
         self._offer, self._fix, self._method = offer, fix, method
         if fix.loses_quorum:
-            self.tone, self.reason = "err", "NO QUORUM"
+            self.border_color, self.reason = "err", "NO QUORUM"
 
     def title(self) -> str:
         return f"Run the fix on {self._fix.node}?"

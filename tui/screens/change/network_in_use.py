@@ -87,7 +87,7 @@ class NetworkInUseDialog(Dialog):
 
     docked = False
     width = 122
-    tone = "err"
+    border_color = "err"
     confirm_label = "disconnect"
 
     def __init__(self, ui: ChangeDialogUi, network: Network, result: Survey, original: str = "") -> None:

@@ -33,9 +33,9 @@ class PlanDialog(ConfirmDialog):
         self._milder = verb_of(plan.request).safer_alternative(plan.request)
         self._title = title or plan.title
         if plan.fatal:
-            self.tone, self.reason, self.status = "err", "NO QUORUM", "needs typed confirmation"
+            self.border_color, self.reason, self.status = "err", "NO QUORUM", "needs typed confirmation"
         elif not prepared.changes:
-            self.tone, self.status, self.confirm_label = "accent", "nothing changes", "check services"
+            self.border_color, self.status, self.confirm_label = "accent", "nothing changes", "check services"
 
     def title(self) -> str:
         return self._title

@@ -48,8 +48,8 @@ def _field(label: str, before: Line, edit: LineEdit) -> Line:
 
 
 def _preview_rows(preview: LinePreview, cells: int, rows: int = 2) -> list[Line]:
-    tone = "err" if preview.invalid else ""
-    return hanging_rows((" " * 10, ""), preview.text, max(30, cells), tone, limit=rows) or [BLANK]
+    style = "err" if preview.invalid else ""
+    return hanging_rows((" " * 10, ""), preview.text, max(30, cells), style, limit=rows) or [BLANK]
 
 
 class _ServicePrompt(Prompt):

@@ -15,7 +15,7 @@ class ChangeUi(PageUi, Protocol):
     @property
     def change_flow(self) -> ChangeFlow: ...
 
-    def show_toast(self, text: str, tone: str = "err", *, replace: bool = False) -> None:
+    def show_toast(self, text: str, style: str = "err", *, replace: bool = False) -> None:
         """Shows a pop-up until a key is pressed. With ``replace``, it takes the place of earlier messages."""
 
 

@@ -58,7 +58,7 @@ class ConflictDialog(Dialog):
 
     status = "nothing has been sent"
     docked = False
-    tone = "warn"
+    border_color = "warn"
 
     def __init__(
         self, ui: OwnKeysUi, merge: EditMerge, engine_error: str, send: Callable[[Mapping[int, Side]], None]
@@ -86,7 +86,7 @@ class ConflictDialog(Dialog):
         return f"{self._name} was changed while you were editing"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        read = self._merge.form.gathered.original
+        read = self._merge.form.fetched.original
         rows: list[Line] = [
             BLANK,
             cut_line(line(("original    ", "muted"), f"version {read.version if read is not None else 0:,}"), cells),

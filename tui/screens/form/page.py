@@ -28,12 +28,12 @@ from tui.details.objects import name_of
 from tui.forms.drafts import DraftKey, Drafts, StoredDraft, draft_of
 from tui.forms.draw import (
     RenderedFields,
-    about_rows,
     button_row,
     command_rows,
     field_rows,
     find_rows,
     foot_row,
+    help_rows,
     section_rows,
 )
 from tui.forms.fields import all_fields
@@ -176,18 +176,18 @@ class FormPage(OwnKeysPage):
 
     def load_data(self, *, reload: bool = False) -> None:
         """Starts fetching the data that the form needs from the engine, such as the object being edited."""
-        if self.form is not None and self.form.spec.gather is not None:
-            self.ui.start_task(self._gather(self.form), "form")
+        if self.form is not None and self.form.spec.fetch_data is not None:
+            self.ui.start_task(self._fetch_data(self.form), "form")
         elif reload:
             self.ui.hint("this form has nothing to reload")
 
-    async def _gather(self, current: Form) -> None:
-        gathered = await current.spec.gathered(self.ui.cluster, self.location.scope)
+    async def _fetch_data(self, current: Form) -> None:
+        fetched = await current.spec.fetched(self.ui.cluster, self.location.scope)
         if current is not self.form:
             return
         first = not current.ready
-        current.load(gathered)
-        if gathered.original is not None:
+        current.load(fetched)
+        if fetched.original is not None:
             self._restore(current)
             waiting, self._waiting = self._waiting, None
             if waiting is not None:
@@ -448,7 +448,7 @@ class FormPage(OwnKeysPage):
         key = edit.key_of(request, current.ctx.snapshot)
         if key is None or key not in self.location.scope:
             return False
-        if current.gathered.original is None:
+        if current.fetched.original is None:
             self._waiting = request
             return True
         values = edit.fill(current.view, request)
@@ -505,7 +505,7 @@ class FormPage(OwnKeysPage):
             from tui.screens.change.flow import ChangeCallbacks  # with all of sending, which opening does not need
 
             current.sending = True
-            original = current.gathered.original
+            original = current.fetched.original
             ui.change_flow.request(
                 validation.request,
                 self.location.scope if spec.edits else (),
@@ -645,7 +645,7 @@ class FormPage(OwnKeysPage):
         rows += current.spec.side(current.view, cells)
         field = current.field
         if field is not None:
-            rows += [BLANK, ((field.label, "strong bold"),), *about_rows(current, field, cells)]
+            rows += [BLANK, ((field.label, "strong bold"),), *help_rows(current, field, cells)]
         view.show(rows if self.wide else [line(" ", row) for row in rows])
 
     def _show_command(self, current: Form) -> None:
@@ -692,8 +692,8 @@ def _foot(current: Form, cells: int) -> list[Line]:
     """Renders the notes below the fields of a form's first page, such as ``* required``."""
     if current.page and not current.only_changed:
         return []
-    original = current.gathered.original
-    note = current.gathered.note or (original.note if original is not None else "")
+    original = current.fetched.original
+    note = current.fetched.note or (original.note if original is not None else "")
     return [foot_row(current), *wrapped(note, cells - 1, "faint", indent=1)]
 
 

@@ -118,7 +118,7 @@ class AlarmsPage(ListPage):
             (resolved, "resolved", "muted"),
         )
         return line(
-            *((f"{count} {label}   ", tone) for count, label, tone in parts if count), ("newest first", "muted")
+            *((f"{count} {label}   ", style) for count, label, style in parts if count), ("newest first", "muted")
         )
 
     # Muting

@@ -122,6 +122,6 @@ class ContainerProcessesPage(InspectPage):
         sheet.head("Changed files", plural(len(files), "file") if files else "none")
         sheet.text(("Since the container was created, excluding mounts. Lost when it is removed.", "muted"))
         for entry in files[:_MAX_FILES]:
-            label, tone = _KINDS.get(as_object(entry).get("Kind", 0), ("changed", ""))
-            sheet.rows.append(line((f"{label:<9}", tone), str(as_object(entry).get("Path", ""))))
+            label, style = _KINDS.get(as_object(entry).get("Kind", 0), ("changed", ""))
+            sheet.rows.append(line((f"{label:<9}", style), str(as_object(entry).get("Path", ""))))
         sheet.more(len(files) - _MAX_FILES)

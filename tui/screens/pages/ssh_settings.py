@@ -117,7 +117,7 @@ class SshSettingsPage(OwnKeysPage):
         """Updates the form with the node's saved settings, which saving a pattern for another node can change."""
         form, store = self.form, self.ui.session.mappings
         edited = keep_edits and form.touched
-        form.gathered = ssh.form_data(node, store.all() if store is not None else {}, target_of(self.access_status))
+        form.fetched = ssh.form_data(node, store.all() if store is not None else {}, target_of(self.access_status))
         if form.touched and not edited:
             form.fill(form.saved, undo=False)
 

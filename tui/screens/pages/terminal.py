@@ -194,8 +194,8 @@ class TerminalPage(TextPage):
         if shell.end is not None:
             cause = end_cause(shell.target, self.ui.cluster.snapshot) if shell.end.unexpected else ""
             text = f"{f'{cause}; ' if cause else ''}{shell.command} {shell.end}"
-            tone = "strong bold" if shell.end.code == 0 else "err bold"
-            notice += [((row, tone),) for row in wrap(text, max(20, self.size.width - 2), limit=2)]
+            style = "strong bold" if shell.end.code == 0 else "err bold"
+            notice += [((row, style),) for row in wrap(text, max(20, self.size.width - 2), limit=2)]
             again = "a shell in the new task" if cause and shell.target.service_id else "a new shell"
             lead = f"{key.prefix_label} " * (self._prefix_presses or 0)
             offer = f"{lead}{key.key('dock.shell')} opens {again}   {lead}{key.key('dock.close')} closes this tab"

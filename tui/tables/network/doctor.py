@@ -91,8 +91,8 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
 
 def _cause(row: DoctorRow, _: RenderContext) -> Line:
-    symbol, tone = bullet(row.symbol)
-    return ((symbol + row.label, tone),)
+    symbol, style = bullet(row.symbol)
+    return ((symbol + row.label, style),)
 
 
 def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:

@@ -112,9 +112,9 @@ def _services(network: Network, ctx: RenderContext) -> Line:
 
 
 def _flags(network: Network, ctx: RenderContext) -> Line:
-    _, tone = address_use(network, ctx.snapshot)
-    label = "near full" if tone == "warn" else "full" if network.subnets else "no subnet"
-    return line((f"{sym('look')} {label} ", tone) if tone else (), muted(flags(network)))
+    _, style = address_use(network, ctx.snapshot)
+    label = "near full" if style == "warn" else "full" if network.subnets else "no subnet"
+    return line((f"{sym('look')} {label} ", style) if style else (), muted(flags(network)))
 
 
 def _subnet(network: Network, ctx: RenderContext) -> str:

@@ -40,10 +40,10 @@ def _peer(row: TrafficRow, _: RenderContext) -> Line:
 
 
 def _connections(
-    id: str, title: str, width: int, count: Callable[[Flow], int], tone: str, sort_key: str = ""
+    id: str, title: str, width: int, count: Callable[[Flow], int], style: str, sort_key: str = ""
 ) -> Column[TrafficRow]:
     def cell(row: TrafficRow, _: RenderContext) -> Line:
-        return ((f"{count(row.flow):,}", tone if count(row.flow) else "muted"),) if row.has_traffic else ()
+        return ((f"{count(row.flow):,}", style if count(row.flow) else "muted"),) if row.has_traffic else ()
 
     return count_column(id, title, width, lambda r, ctx: count(r.flow), cell, keep=True, sort_key=sort_key)
 
@@ -70,8 +70,8 @@ def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
         nodes[(obstacle.reason if obstacle else reason).removeprefix(f"{name}: ")].append(name)
     rows: list[Line] = []
     for reason, names in nodes.items():
-        sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else bullet("look")
-        rows += wrap_line(((f"{sign}no data: {listing(sorted(names))}: {reason}", tone),), cells, indent=2)
+        sign, style = ("", "muted") if reason == NO_RESPONSE_YET else bullet("look")
+        rows += wrap_line(((f"{sign}no data: {listing(sorted(names))}: {reason}", style),), cells, indent=2)
     rows += link_notes(ctx)
     if traffic.unattributed and (cells >= _WIDE_FOOTER or not rows):
         count = plural(traffic.unattributed, "connection")

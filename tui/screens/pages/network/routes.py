@@ -42,9 +42,11 @@ class RoutesPage(ListPage):
         super().frame(frame)
 
     def _read_files(self, snapshot: Snapshot) -> None:
-        found = proxies(snapshot, {})
-        self._proxy_ids = frozenset(one.workload.key.id for one in found if one.workload.is_service)
-        versions = [(snapshot.services.get(one.workload.key.id), one.workload.node_ids) for one in found if one.files]
+        detected = proxies(snapshot, {})
+        self._proxy_ids = frozenset(one.workload.key.id for one in detected if one.workload.is_service)
+        versions = [
+            (snapshot.services.get(one.workload.key.id), one.workload.node_ids) for one in detected if one.files
+        ]
         if versions and versions != self._read_for:
             self._read_for = versions
             self.ui.start_task(self._read(), "reading the configuration of proxies")
