@@ -64,7 +64,7 @@ class SwarmCluster(EngineCluster):
     ) -> None:
         """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
-        The ``providers`` are asked for each other node's link in this order, and ``logins`` last. The Swarm link stands
+        The ``providers`` are asked for each other node's link in this order, and ``logins`` last. The relay service stands
         in for ``logins`` as far as ``relay`` allows. With ``failover``, another manager can replace ``engine``.
         With ``on_demand``, ``watch`` contacts no node; only requests to a node and ``connect_all`` do.
         """
@@ -241,14 +241,14 @@ class SwarmCluster(EngineCluster):
     # -- failover ---------------------------------------------------------------------------------------
 
     def _connected_manager(self, node_id: str) -> Engine | None:
-        """Returns a manager's engine if it responds, and not over the Swarm link, which needs the primary engine."""
+        """Returns a manager's engine if it responds, and not over the relay service, which needs the primary engine."""
         link, status = self.snapshot.links.get(node_id), self.access_status(node_id)
         if link is None or link.state is not LinkState.LIVE or (status is not None and status.relay is not None):
             return None
         return self._others[node_id].engine if node_id in self._others else None
 
     def _new_manager(self, node: Node) -> Engine | None:
-        """Creates a client for a manager, on a link of its own that neither prompts nor uses the Swarm link."""
+        """Creates a client for a manager, on a link of its own that neither prompts nor uses the relay service."""
         if self._links.get(node.id) is self._first_link:
             return None  # it is reached only through the endpoint that the user gave
         offers = (provider.link(node, self) for provider in self._providers if provider is not self.swarm_link)

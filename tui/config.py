@@ -107,16 +107,16 @@ class Settings:
     ssh_sudo: bool = False
     """Whether to try ``sudo -n docker`` on nodes where the SSH user has no access to the engine's socket."""
     via_swarm: ViaSwarmSetting = "ask"
-    """Whether the Swarm link may be started for nodes that SSH does not reach."""
+    """Whether the relay service may be started for nodes that SSH does not reach."""
     relay_image: str = ""
-    """The image that the Swarm link borrows on nodes without a task."""
+    """The image that the relay service borrows on nodes without a task."""
     tools_image: str = ""
     """The image that provides the tools for a debug shell; empty uses the node's own programs."""
     dock: bool = False
     """Whether shells and logs open in the dock instead of at full size."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
     context_urls: Mapping[str, str] = field(default_factory=dict)
-    """The addresses of the docker contexts in ``contexts``. Their limits on the Swarm link hold for ``-H`` too."""
+    """The addresses of the docker contexts in ``contexts``. Their limits on the relay service hold for ``-H`` too."""
     nodes: Mapping[str, NodeMapping] = field(default_factory=dict)
     """SSH settings by node hostname, ID or name pattern."""
     aliases: Mapping[str, str] = field(default_factory=dict)

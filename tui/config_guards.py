@@ -50,7 +50,7 @@ def settings_at(
 ) -> ContextSettings:
     """Combines the ``contexts`` that apply to the engine at ``spec``.
 
-    ``urls`` has the addresses of the guarded docker contexts. Their limits on the Swarm link hold at these addresses.
+    ``urls`` has the addresses of the guarded docker contexts. Their limits on the relay service hold at these addresses.
     """
     names = [name for name in contexts if name.casefold() == spec.context.casefold()]
     names = [spec.context] if spec.context in names else names

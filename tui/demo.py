@@ -161,7 +161,7 @@ class DemoNodes:
         return NodeAccessStatus(problem=Unreachable("The demo makes no SSH connections."))
 
     def _login(self, node_id: str, request: ExecRequest) -> ExecRequest:
-        """Returns the exec that simulates a login: as root over the Swarm link, and as a user over SSH."""
+        """Returns the exec that simulates a login: as root over the relay service, and as a user over SSH."""
         script = ("-c", " ".join(request.command)) if request.command else ()
         request = replace(request, command=("bash", *script))
         return request if node_id in self.served else replace(request, user="ops", workdir="/home/ops")
@@ -205,7 +205,7 @@ class DemoCluster(EngineCluster):
         readonly: bool = False,
         **options: Any,
     ) -> None:
-        """The nodes named in ``without_ssh`` are connected only after the user has started the simulated Swarm link.
+        """The nodes named in ``without_ssh`` are connected only after the user has started the simulated relay service.
 
         If it is ``None``, only the engines are simulated, and no logins.
         """

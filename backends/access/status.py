@@ -105,9 +105,9 @@ class NodeAccessStatus(Struct, frozen=True):
     """Set as soon as it is known that SSH needs the user's help, also while a host key or password prompt is pending.
 
     It is ``None`` while a first attempt may still succeed, during a prompt for a key's passphrase, once the engine
-    responds over SSH, and while a connection that has worked is lost. It stays set while the Swarm link is used.
+    responds over SSH, and while a connection that has worked is lost. It stays set while the relay service is used.
     """
     relay: RelayStatus | None = None
-    """Set if the node uses the Swarm link, or is trying to. ``problem`` and ``access_method`` are then the link's, and
+    """Set if the node uses the relay service, or is trying to. ``problem`` and ``access_method`` are then the link's, and
     ``link`` is ``None``.
     """

@@ -1,4 +1,4 @@
-"""What other code may know about the Swarm link, which reaches a node through a temporary service instead of SSH."""
+"""What other code may know about the relay service, which reaches a node through a temporary service instead of SSH."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.model.relay import USER_LABEL as USER_LABEL
 
 
 class ViaSwarm(enum.StrEnum):
-    """Whether the Swarm link may be started."""
+    """Whether the relay service may be started."""
 
     ASK = "ask"
     """Only after ``SwarmLink.start``."""
@@ -33,7 +33,7 @@ class Route(enum.StrEnum):
 
 
 class RelayPlan(Struct, frozen=True):
-    """What the Swarm link would do on one node, or why it cannot serve that node."""
+    """What the relay service would do on one node, or why it cannot serve that node."""
 
     node_id: str
     image: str = ""
@@ -47,7 +47,7 @@ class RelayPlan(Struct, frozen=True):
 
 
 class RelayStatus(Struct, frozen=True):
-    """State of the Swarm link to one node. The error, if any, is ``NodeAccessStatus.problem``."""
+    """State of the relay service to one node. The error, if any, is ``NodeAccessStatus.problem``."""
 
     phase: Literal["starting", "up", "failed"] = "starting"
     route: Route | None = None
@@ -61,7 +61,7 @@ class RelayStatus(Struct, frozen=True):
 
 
 class RelayRecord(Struct, frozen=True):
-    """Something that the Swarm link did, for the journal."""
+    """Something that the relay service did, for the journal."""
 
     action: Literal["start", "connection", "end", "sweep"]
     """``start`` is recorded before anything is created for a node that had no link, and ``connection`` whenever
@@ -74,10 +74,10 @@ class RelayRecord(Struct, frozen=True):
 
 
 class RelayPolicy(Struct, frozen=True):
-    """The user's settings for the Swarm link. The default forbids it."""
+    """The user's settings for the relay service. The default forbids it."""
 
     mode: ViaSwarm = ViaSwarm.NEVER
-    refusal: str = "The Swarm link is turned off."
+    refusal: str = "The relay service is turned off."
     """For ``NEVER``, a sentence that names the guard."""
     image: str = ""
     """The setting ``relay_image``."""
@@ -90,7 +90,7 @@ class RelayPolicy(Struct, frozen=True):
 
 
 class SwarmLink(Protocol):
-    """Starts and ends the Swarm link. Its changes are announced like those of ``Nodes.access_status``."""
+    """Starts and ends the relay service. Its changes are announced like those of ``Nodes.access_status``."""
 
     @property
     def refusal(self) -> str:

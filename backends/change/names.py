@@ -145,7 +145,7 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
         return error(f"{message}.", flag, f"use the ID: {ids}")
     if _belongs_to_link(snapshot, kind, text):
         hint = "end the link in the dnet-tui that started it, or use the docker CLI"
-        return error(f"{kind} {text} belongs to a Swarm link, and is removed when the link ends.", flag, hint)
+        return error(f"{kind} {text} belongs to a relay service, and is removed when the link ends.", flag, hint)
     objects: Sequence[Findable] = tuple(getattr(snapshot, f"{kind}s").values())
     message, known = f"{kind} {text} not found", [item.name for item in objects]
     if kind is Kind.CONTAINER:
@@ -156,7 +156,7 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
 
 
 def _belongs_to_link(snapshot: Snapshot, kind: Kind, text: str) -> bool:
-    """Returns whether ``text`` names one of the objects of a Swarm link, which lists leave out."""
+    """Returns whether ``text`` names one of the objects of a relay service, which lists leave out."""
     relays = snapshot.relays.values()
     if kind is Kind.SERVICE:
         return any(text == one.name or (len(text) >= MIN_ID_PREFIX and one.id.startswith(text)) for one in relays)

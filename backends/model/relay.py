@@ -6,18 +6,18 @@ from collections.abc import Mapping
 
 from backends.model.base import Value
 
-#: Label of helper containers, of the Swarm link's containers, and of their imported images.
+#: Label of helper containers, of the relay service's containers, and of their imported images.
 HELPER = "dnet-tui.helper"
-#: Label of everything that a Swarm link creates. Its value is the ID of the run, which ends with its hub container.
+#: Label of everything that a relay service creates. Its value is the ID of the run, which ends with its hub container.
 RUN_LABEL = "dnet-tui.relay"
 #: Labels of its services: the ID of the node that is served, the ID of the hub's node, and who started it.
 NODE_LABEL, HUB_LABEL, USER_LABEL = f"{RUN_LABEL}.node", f"{RUN_LABEL}.hub", f"{RUN_LABEL}.user"
-#: Start of the name of everything that a Swarm link creates.
+#: Start of the name of everything that a relay service creates.
 NAME_PREFIX = "dnet-tui-relay-"
 
 
 class RelayService(Value, frozen=True, kw_only=True):
-    """The service that carries a Swarm link to one node. It may be a colleague's, or a leftover."""
+    """The service that carries a relay service to one node. It may be a colleague's, or a leftover."""
 
     id: str
     name: str = ""
@@ -32,5 +32,5 @@ class RelayService(Value, frozen=True, kw_only=True):
 
 
 def is_relay(name: str, labels: Mapping[str, str]) -> bool:
-    """Returns whether a service, network or config belongs to a Swarm link."""
+    """Returns whether a service, network or config belongs to a relay service."""
     return RUN_LABEL in labels and name.startswith(NAME_PREFIX)

@@ -117,11 +117,11 @@ class Snapshot:
     own_configs: Mapping[str, Config] = field(default_factory=_empty)
     """The revisions and locks of all stacks, by ID. They are not in ``configs``."""
     relays: Mapping[str, RelayService] = field(default_factory=_empty)
-    """The services of all Swarm links, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
+    """The services of all relay services, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
     relays_seen: Mapping[str, RelayService] = field(default_factory=_empty)
     """The latest ``relays``, for the events that name them. Removed ones stay, in the order of their removal."""
     relay_networks: Mapping[str, Network] = field(default_factory=_empty)
-    """The overlays of all Swarm links, by ID. They are not in ``networks``."""
+    """The overlays of all relay services, by ID. They are not in ``networks``."""
     relay_ids: frozenset[str] = frozenset()
     """IDs of the links' containers and images that events have named. Some later events have only the ID."""
     load: Mapping[str, NodeLoad] = field(default_factory=_empty)

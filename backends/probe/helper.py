@@ -193,7 +193,7 @@ async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[
     """Imports the empty image, and yields its ID.
 
     It is removed before its container starts, which keeps the files. So SIGKILL leaves the image behind only
-    during that moment. Then the Swarm link in ``labels`` removes it, or else ``sweep``.
+    during that moment. Then the relay service in ``labels`` removes it, or else ``sweep``.
     """
     owner = f" {RUN_LABEL}={labels[RUN_LABEL]}" if RUN_LABEL in labels else ""
     params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1{owner}"}

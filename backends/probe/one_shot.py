@@ -1,4 +1,4 @@
-"""Lets the doctor examine nodes to which the Swarm link finds no route, by one-shot tasks.
+"""Lets the doctor examine nodes to which the relay service finds no route, by one-shot tasks.
 
 The requests for a node that are made within a moment share one task, which runs the probe just for them.
 """
@@ -84,7 +84,7 @@ class OneShotProbes:
         if (problem := self._problems.get(access.node_id)) is None:
             return access
         hint = "Allow 4789/udp and 7946 between the nodes, or use SSH."
-        return replace(access, method=None, problem=f"the Swarm link finds no route, and {problem}", hint=hint)
+        return replace(access, method=None, problem=f"the relay service finds no route, and {problem}", hint=hint)
 
     async def request(
         self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any

@@ -35,7 +35,7 @@ class PrivilegeMethod(StrEnum):
     SUDO = "sudo"
     HELPER = "helper"
     ONE_SHOT = "one-shot"
-    """In helper containers that one-shot tasks of the Swarm link start. Only the doctor uses them."""
+    """In helper containers that one-shot tasks of the relay service start. Only the doctor uses them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +76,7 @@ class Engines(Protocol):
 
 
 class OneShotTasks(Protocol):
-    """Starts one-shot tasks, as far as the user's consent to the Swarm link allows."""
+    """Starts one-shot tasks, as far as the user's consent to the relay service allows."""
 
     def needs_one_shots(self, node_id: str) -> bool:
         """Returns whether the consent covers a node, and its link has failed on every route."""

@@ -1,1 +1,1 @@
-"""The Swarm link: reaches nodes through temporary services, with nothing but a manager's API."""
+"""The relay service: reaches nodes through temporary services, with nothing but a manager's API."""

@@ -1,4 +1,4 @@
-"""What the user has allowed the Swarm link to do."""
+"""What the user has allowed the relay service to do."""
 
 from __future__ import annotations
 

@@ -116,7 +116,7 @@ class Hub:
         except ConnectionError as error:
             output = " ".join(errors.decode("utf-8", "replace").split()) or str(error)
             hint = "It needs bash, OpenSSH's sshd and the docker CLI on that machine, and /var/run/docker.sock."
-            raise Unreachable(f"The Swarm link's hub container did not start: {output}.", hint=hint) from error
+            raise Unreachable(f"The relay service's hub container did not start: {output}.", hint=hint) from error
         return cls(id, session, connection, key, remote=remote)
 
     @property

@@ -1,4 +1,4 @@
-"""Finds and removes the swarm objects of Swarm links that have ended."""
+"""Finds and removes the swarm objects of relay services that have ended."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _IDLE_GRACE = 24 * 3600.0
 
 
 class RelayObject(NamedTuple):
-    """A service, config or network of a Swarm link."""
+    """A service, config or network of a relay service."""
 
     collection: str
     id: str

@@ -151,7 +151,7 @@ class RelayNodeLink(NodeLink):
         if not self._is_verified:
             await engine.connect()
             if (await engine.info()).swarm.node_id != self._node.id:
-                raise WrongEngine(f"The Swarm link reached an engine that is not {self._node.name}'s.")
+                raise WrongEngine(f"The relay service reached an engine that is not {self._node.name}'s.")
             self._is_verified = True
         return engine
 
@@ -179,7 +179,7 @@ class RelayNodeLink(NodeLink):
         return session
 
     def _lost(self) -> BackendError:
-        return Disconnected(f"The Swarm link to {self._node.name} was lost.")
+        return Disconnected(f"The relay service to {self._node.name} was lost.")
 
 
 async def _until_ended(session: EngineSession) -> None:

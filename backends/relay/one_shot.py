@@ -1,4 +1,4 @@
-"""Runs a helper container on a node that the Swarm link cannot reach, using only the swarm's control plane.
+"""Runs a helper container on a node that the relay service cannot reach, using only the swarm's control plane.
 
 The container's whole input is in the arguments of a task, and its output is in the task's log. Neither is secret.
 """
@@ -93,7 +93,7 @@ async def _follow(run: RelayRun, service: StartedService, lines: asyncio.Queue[s
 
 async def _raise_if_over(run: RelayRun, service: StartedService, last_line: str) -> None:
     if run.has_ended:
-        raise Unreachable("the Swarm link has ended")
+        raise Unreachable("the relay service has ended")
     for task in await leftovers.tasks_of(run.engine, [service.id]):
         if task.exit_code == NO_PYTHON:
             raise Unsupported("it has no Python 3, which the network probe needs")

@@ -18,14 +18,14 @@ _EXITS = {
 
 
 class RelayFailed(Unreachable):
-    """The Swarm link to a node did not start.
+    """The relay service to a node did not start.
 
     ``reason`` is a few words that follow the node's name. If the failure is ``lasting``, only the user retries.
     """
 
     def __init__(self, reason: str, hint: str = "", *, detail: str = "", lasting: bool = False) -> None:
         cause = f" ({detail.rstrip('.')})" if detail else ""
-        super().__init__(f"The Swarm link is unavailable: the node {reason}{cause}.", hint=hint)
+        super().__init__(f"The relay service is unavailable: the node {reason}{cause}.", hint=hint)
         self.reason, self.lasting = reason, lasting
 
 
@@ -45,7 +45,7 @@ class ImageMissing(RelayFailed):
 
 
 def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
-    """Returns what the Swarm link would do on ``node``. Of the images that may be pulled, ``prefer`` come first."""
+    """Returns what the relay service would do on ``node``. Of the images that may be pulled, ``prefer`` come first."""
     if problem := _problem(node):
         return RelayPlan(node.id, problem=problem[0], hint=problem[1])
     own = [task for task in tasks if task.node_id == node.id and task.image and task.container_id]

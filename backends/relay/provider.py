@@ -1,4 +1,4 @@
-"""Decides which nodes may use the Swarm link, and starts and ends its runs.
+"""Decides which nodes may use the relay service, and starts and ends its runs.
 
 The modules that do the work are imported on first use, since most sessions never need them.
 """
@@ -35,7 +35,7 @@ _NODE_HUB_SILENCE = 600
 
 
 class RelayCluster(LinkListener, Protocol):
-    """The cluster, as the Swarm link sees it."""
+    """The cluster, as the relay service sees it."""
 
     @property
     def engine(self) -> Engine:
@@ -49,7 +49,7 @@ class RelayCluster(LinkListener, Protocol):
 
 
 class RelayProvider(LinkProvider):
-    """Implements ``SwarmLink``. It provides the links of ``logins``, each able to switch to the Swarm link."""
+    """Implements ``SwarmLink``. It provides the links of ``logins``, each able to switch to the relay service."""
 
     def __init__(
         self, cluster: RelayCluster, logins: Logins, engine_for: Callable[[NodeLink], Engine], policy: RelayPolicy
@@ -113,7 +113,7 @@ class RelayProvider(LinkProvider):
         if self.refusal:
             raise PermissionRefused(self.refusal)
         if self._ending is not None and not self._ending.done():
-            raise Unreachable("The Swarm link is still being removed.", hint="Try again in a moment.")
+            raise Unreachable("The relay service is still being removed.", hint="Try again in a moment.")
         snapshot = self._cluster.snapshot
         self._consent = self._consent.adding(plans, snapshot.nodes)
         for id in (plan.node_id for plan in plans):
@@ -181,7 +181,7 @@ class RelayProvider(LinkProvider):
             return image
         if plans[0].problem:
             raise RelayFailed(plans[0].problem, plans[0].hint)
-        hint = "To allow that, end the Swarm link and start it again."
+        hint = "To allow that, end the relay service and start it again."
         raise RelayFailed("would have to pull an image", hint, detail=plans[0].image)
 
     async def connect(
@@ -219,7 +219,7 @@ class RelayProvider(LinkProvider):
 
         snapshot = self._cluster.snapshot
         if not self.covers(node_id) or node_id not in snapshot.nodes or snapshot.engine is None:
-            raise Disconnected("The Swarm link has ended.")
+            raise Disconnected("The relay service has ended.")
         if self._run is not None and (self._run.has_ended or self._run.manager.node_id != snapshot.node_id):
             self._ended_runs.add(self._run.id)
             self._run.disconnect()
@@ -237,7 +237,7 @@ class RelayProvider(LinkProvider):
 
     async def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
         if not self.covers(node_id):
-            raise Disconnected("The Swarm link has ended.")
+            raise Disconnected("The relay service has ended.")
         image = await self.image_for(node_id)
         node, run = await self.run_for(node_id)
         from backends.relay import one_shot
@@ -282,7 +282,7 @@ class RelayProvider(LinkProvider):
         from backends.relay import leftovers
 
         self._ended_runs.add(run.id)
-        problem = "The Swarm link was closed, but the removal of its services was not confirmed."
+        problem = "The relay service was closed, but the removal of its services was not confirmed."
         try:
             run.disconnect()
             await run.settle()
@@ -292,7 +292,7 @@ class RelayProvider(LinkProvider):
                 await run.wait_for_hubs()
                 left = await leftovers.remove_runs(engine, self._ended_runs)
             stuck = ", ".join(one.name for one in left if wait or one.collection == "services")
-            problem = f"The Swarm link was closed, but {stuck} could not be removed." if stuck else ""
+            problem = f"The relay service was closed, but {stuck} could not be removed." if stuck else ""
         except BackendError as error:
             problem += f" {error}"
         finally:
@@ -314,7 +314,7 @@ class RelayProvider(LinkProvider):
             ):
                 self._record("sweep", names)
         except BackendError as error:
-            _log.info("leftovers of the Swarm link were not swept: %s", error)
+            _log.info("leftovers of the relay service were not swept: %s", error)
 
     def _record(
         self, action: Literal["start", "connection", "end", "sweep"], names: Iterable[str], problem: str = ""

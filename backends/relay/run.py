@@ -1,4 +1,4 @@
-"""One run of the Swarm link: a key, the hubs on one manager, and a service for each node. It ends with its main hub."""
+"""One run of the relay service: a key, the hubs on one manager, and a service for each node. It ends with its main hub."""
 
 from __future__ import annotations
 
@@ -280,4 +280,4 @@ class RelayRun:
 
     def _raise_if_ended(self) -> None:
         if self.has_ended:
-            raise Disconnected("The Swarm link's hub container has stopped.")
+            raise Disconnected("The relay service's hub container has stopped.")

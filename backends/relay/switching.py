@@ -1,4 +1,4 @@
-"""A node's link that uses SSH if it can, and otherwise the Swarm link, if the user allows that."""
+"""A node's link that uses SSH if it can, and otherwise the relay service, if the user allows that."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Relays(Protocol):
 class SwitchingLink(NodeLink):
     """Passes each call to the link in use. It is also the ``LinkListener`` of its SSH link.
 
-    While the Swarm link has failed, SSH is tried as well, so that the user can still make that work.
+    While the relay service has failed, SSH is tried as well, so that the user can still make that work.
     """
 
     access_status: NodeAccessStatus
@@ -71,7 +71,7 @@ class SwitchingLink(NodeLink):
         self._failure: BackendError | None = None
         self._has_no_route = self._has_connected = False
         self._chosen = False
-        """True while the Swarm link is wanted whatever SSH's status is."""
+        """True while the relay service is wanted whatever SSH's status is."""
         self._routes = tuple(Route)
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
         """The earliest time for the next start, which is infinite if only the user retries, and the wait after it."""
@@ -82,7 +82,7 @@ class SwitchingLink(NodeLink):
     # -- for the provider -------------------------------------------------------------------------------
 
     def choose_swarm(self) -> None:
-        """Uses the Swarm link from the next ``open`` on, or from the one in progress."""
+        """Uses the relay service from the next ``open`` on, or from the one in progress."""
         self._chosen = True
         if not self._is_relayed:
             self._show(RelayStatus())
@@ -190,7 +190,7 @@ class SwitchingLink(NodeLink):
                 return
 
     def _seconds_until_start(self) -> float | None:
-        """Returns when the Swarm link is due to start; ``None`` if it is not wanted."""
+        """Returns when the relay service is due to start; ``None`` if it is not wanted."""
         ssh = self._ssh.access_status
         is_needed = self._chosen or (ssh is not None and ssh.obstacle is not None)
         if not is_needed or not self._relays.covers(self._node_id) or self._retry_at == math.inf:

@@ -160,7 +160,7 @@ def _service(event: Event, lookup: ContainerLookup) -> _Description:
 
 
 def relay_text(event: Event, snapshot: Snapshot) -> str:
-    """Describes the creation or removal of a Swarm link's service; empty if that service has never been listed.
+    """Describes the creation or removal of a relay service's service; empty if that service has never been listed.
 
     A link gets a further service to try the other route, or to reconnect. Only its first service starts it, and only
     the last one to be removed ends it. That is known only some time after the event.
@@ -169,7 +169,7 @@ def relay_text(event: Event, snapshot: Snapshot) -> str:
     if relay is None:
         return ""
     node = snapshot.nodes.get(relay.node_id)
-    link = f"Swarm link to {node.name}" if node is not None else "Swarm link"
+    link = f"relay service to {node.name}" if node is not None else "relay service"
     by = f" by {relay.user}" if relay.user else ""
     services = [one for one in snapshot.relays_seen.values() if one.node_id == relay.node_id and one.run == relay.run]
     if event.action == "create":

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from backends.change.run.journal import SWARM_LINK, ChangeStatus, JournalEntry
+from backends.change.run.journal import ChangeStatus, JournalEntry
 from backends.model import Key, Kind
 from backends.state.wording import plural
 from backends.timeline.incident import Incident, IncidentKind, Observation
@@ -145,5 +145,5 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
 def _applied(past: Past) -> Iterator[JournalEntry]:
     for entry in past.sources.journal:
         is_applied = entry.partial or entry.outcome not in _NOT_APPLIED
-        if is_applied and not entry.line.startswith(SWARM_LINK) and entry.belongs_to(past.snapshot):
+        if is_applied and not entry.is_relay and entry.belongs_to(past.snapshot):
             yield entry

@@ -52,7 +52,7 @@ async def read_timeline(
 ) -> AsyncGenerator[Timeline, None]:
     """Yields what the primary engine knows, and then more as nodes respond. The last timeline has no ``pending``.
 
-    It opens no connection, so it never prompts or starts the Swarm link: it reads the nodes that the cluster has
+    It opens no connection, so it never prompts or starts the relay service: it reads the nodes that the cluster has
     contacted. Without ``node_logs``, it waits for none of them and runs no command. A source that cannot be read within
     ``timeout`` seconds is a gap. Without a live engine, as in a replay, only ``recording`` is read.
     """

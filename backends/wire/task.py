@@ -82,7 +82,7 @@ _NONE = Resources()
 
 
 def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
-    """Decodes a list of tasks, including ended ones. Those of Swarm links are left out, unless ``with_relays``.
+    """Decodes a list of tasks, including ended ones. Those of relay services are left out, unless ``with_relays``.
 
     Raises ``BadResponse`` if ``data`` is not a list.
 

@@ -52,7 +52,7 @@ def swarm() -> Iterator[Lab]:
             list(pool.map(lambda name: firewalls.start(lab.nodes[name], _FIREWALLS[name]), _FIREWALLS))
         lab.wait_ready()
         lab.manager.run("rm", "-r", "/home/ops/.ssh")
-        lab.manager.docker(*CREATE, "--name", "web", "--mode", "global", BOX)  # the Swarm link borrows its image
+        lab.manager.docker(*CREATE, "--name", "web", "--mode", "global", BOX)  # the relay service borrows its image
         wait_for(lambda: sample.running_tasks(lab.manager) == {"web": 3}, "the tasks", 60)
         yield lab
 

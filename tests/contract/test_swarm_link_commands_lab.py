@@ -87,7 +87,7 @@ def test_exec_echoes_more_than_all_buffers_hold(shop: Lab) -> None:
 
 
 @slow
-@pytest.mark.parametrize("way", ["SSH", "Swarm link"])
+@pytest.mark.parametrize("way", ["SSH", "relay service"])
 def test_upload_from_a_laptop_at_1_mbit(shop: Lab, way: str) -> None:
     laptop, manager = shop.nodes["current"], shop.manager
     node = manager if way == "SSH" else shop.nodes["old"]
@@ -124,7 +124,7 @@ def test_forward_follows_a_replica_to_a_node_that_it_has_not_contacted(shop: Lab
         timed("it runs", lambda: sample.running_tasks(manager)["moving"])
         with client(manager, "forward", "--timeout=60", "--all-users", "moving", "80:18081") as forward:
             timed("forwarding", lambda: forward.has_printed("forwarding 127.0.0.1:18081"))
-            assert not forward.has_printed("Swarm link", "old")
+            assert not forward.has_printed("relay service", "old")
             manager.docker("service", "update", "-d", f"--constraint-rm={here}", f"--constraint-add={there}", "moving")
             timed("followed", lambda: forward.has_printed("is running again"))
             assert "lab box" in manager.run("bash", "-c", _GET.format("127.0.0.1", 18081))

@@ -1,4 +1,4 @@
-"""However dnet-tui, its link or an engine ends, the Swarm link leaves nothing. Run with ``-s`` to see the times."""
+"""However dnet-tui, its link or an engine ends, the relay service leaves nothing. Run with ``-s`` to see the times."""
 
 from __future__ import annotations
 

@@ -111,4 +111,4 @@ def test_doctor_raises_no_false_alarm(shop: Lab) -> None:
     assert [one for one in findings if one["cause"] != "kernel-module"] == []
     assert done.returncode == (1 if findings else 0), done.stderr
     # No node was skipped, or examined only by one-shot tasks.
-    assert [line for line in done.stderr.splitlines() if "starting the Swarm link" not in line] == []
+    assert [line for line in done.stderr.splitlines() if "starting the relay service" not in line] == []

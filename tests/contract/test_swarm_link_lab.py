@@ -1,4 +1,4 @@
-"""The Swarm link on real engines: the contract of links, firewalls, strangers, and the images that it borrows."""
+"""The relay service on real engines: the contract of links, firewalls, strangers, and the images that it borrows."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ async def consent(cluster: SwarmCluster, *names: str) -> tuple[RelayPlan, ...]:
 async def serve(cluster: SwarmCluster, *names: str) -> dict[str, Route]:
     """Starts the link, and returns each node's route."""
     await consent(cluster, *names)
-    print(f"served in {await until(lambda: live(cluster, *names), 'the Swarm link'):.1f} s")
+    print(f"served in {await until(lambda: live(cluster, *names), 'the relay service'):.1f} s")
     return {name: relay_of(cluster, name).route for name in names}
 
 
@@ -342,7 +342,7 @@ async def test_pinned_image_is_not_pulled(keyless_lab: Lab) -> None:
             async with swarm(lab) as cluster:
                 plans = await consent(cluster, *WORKERS)
                 assert {(plan.image, plan.may_pull) for plan in plans} == {(f"{tag}@{digest}", False)}
-                await until(lambda: live(cluster, *WORKERS), "the Swarm link")
+                await until(lambda: live(cluster, *WORKERS), "the relay service")
                 # WHEN its tasks have moved away, and the link is lost THEN it returns, with the image's ID
                 await asyncio.to_thread(
                     lab.manager.docker, "service", "update", "-d", "--constraint-add=node.id==x", "pinned"
@@ -365,7 +365,7 @@ async def test_relay_image_serves_a_node_without_tasks(keyless_lab: Lab) -> None
     with registries(keyless_lab) as requests:
         async with swarm(keyless_lab, image=tag) as cluster:
             assert {(plan.image, plan.may_pull) for plan in await consent(cluster, *WORKERS)} == {(tag, True)}
-            await until(lambda: live(cluster, *WORKERS), "the Swarm link")
+            await until(lambda: live(cluster, *WORKERS), "the relay service")
             assert any("/small/manifests/" in path for path in requests)
 
 
@@ -408,4 +408,4 @@ async def test_default_init_and_a_full_address_pool() -> None:
                     await cluster.engine_at(id_of(cluster.snapshot, "old"))
                 # WHEN a subnet is freed THEN the link starts
                 await asyncio.to_thread(manager.docker, "network", "rm", "last")
-                await until(lambda: live(cluster, "old"), "the Swarm link")
+                await until(lambda: live(cluster, "old"), "the relay service")

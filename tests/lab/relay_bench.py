@@ -1,4 +1,4 @@
-"""The Swarm link beside plain SSH: ``python -m tests.lab.relay_bench [--name LAB] [--nodes N] [--runs N]``.
+"""The relay service beside plain SSH: ``python -m tests.lab.relay_bench [--name LAB] [--nodes N] [--runs N]``.
 
 It runs on the manager of a lab. The time to the containers counts from the yes in the dialog; for SSH, from the first
 connection. The overlay is forced by a firewall on the manager that drops the hub's port.

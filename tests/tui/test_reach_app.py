@@ -1,4 +1,4 @@
-"""The one dialog for the nodes that SSH does not reach, and the Swarm link on screen."""
+"""The one dialog for the nodes that SSH does not reach, and the relay service on screen."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
     fake.set("n3", LinkState.CONNECTING, obstacle=None)
     async with fake.running() as pilot:
         # GIVEN nodes without SSH THEN only the header mentions them
-        await fake.shows(pilot, "nodes 4, 2 unreached (A)")
+        await fake.shows(pilot, "nodes 4, 2 no SSH (A)")
         assert fake.app.workspace.dialog.content is None
         await pilot.press("x")
         text = await fake.shows(pilot, CONSENT)
@@ -444,13 +444,13 @@ async def test_ending_the_link_warns_about_the_forwards_and_copies_that_use_it()
             Copy("d", 0, "n1", outcome="done"),
         ]
         await pilot.press("D")
-        await fake.shows(pilot, "End the Swarm link?", "This interrupts 1 port forward and 2 file copies.")
+        await fake.shows(pilot, "End the relay service?", "This interrupts 1 port forward and 2 file copies.")
         await pilot.press("n")
         assert fake.served == {"n1"}
         await pilot.press("D")
-        await fake.shows(pilot, "End the Swarm link?")
+        await fake.shows(pilot, "End the relay service?")
         await pilot.press("y")
-        await fake.shows(pilot, "the Swarm link has ended")
+        await fake.shows(pilot, "the relay service has ended")
         assert not fake.served
         workspace.forwards.open.clear()
         workspace.copies.all.clear()
@@ -483,9 +483,9 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         await pilot.press("j", "j", "j", "j")
         assert "link of me" not in await fake.shows(pilot, "relay-n1", "web:1, borrowed", world.NEW, "link of ann")
         await pilot.press("2", "D")
-        assert "has ended" not in await fake.shows(pilot, "ending the Swarm link")
+        assert "has ended" not in await fake.shows(pilot, "ending the relay service")
         fake.ending.set()
-        await fake.shows(pilot, "the Swarm link has ended", "2 unreached")
+        await fake.shows(pilot, "the relay service has ended", "2 no SSH")
 
 
 async def test_demo_reaches_its_node_after_a_yes() -> None:
@@ -527,4 +527,4 @@ async def test_events_strip_says_why_nodes_are_missing() -> None:
     cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
     app = make_app(cluster=cluster, view="overview", demo=True)
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, app, "6 of 8 nodes (1 down, 1 unreached)", "all events")
+        await until(pilot, app, "6 of 8 nodes (1 down, 1 without SSH)", "all events")

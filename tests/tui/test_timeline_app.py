@@ -111,7 +111,7 @@ async def test_a_gap_says_why_on_its_lane_and_in_a_list(history: ScriptedHistory
         assert screen_text(app).isascii()
         await pilot.press("tab", "G", "up")
         await until(pilot, shows(app, "SSH has no key for worker-2."))
-        assert "Start the Swarm link." in screen_text(app)
+        assert "Start the relay service." in screen_text(app)
         await pilot.press("u")
         await until(pilot, shows(app, "hint    Record."))
 

@@ -1,4 +1,4 @@
-"""The settings, flags and guards that decide whether the Swarm link may start, and its entries in the journal."""
+"""The settings, flags and guards that decide whether the relay service may start, and its entries in the journal."""
 
 from __future__ import annotations
 
@@ -188,7 +188,7 @@ def test_starts_within_a_moment_share_an_entry(tmp_path: Path) -> None:
     ):
         link.add(record, EMPTY, now)
     entries = journal.tail()
-    assert [(e.line.removeprefix("Swarm link: "), e.outcome, e.nodes) for e in entries] == [
+    assert [(e.line.removeprefix("Relay service: "), e.outcome, e.nodes) for e in entries] == [
         ("sweep", "done", ()),
         ("start", "done", ("w1", "w2")),
         ("start", "failing", ("w3",)),

@@ -1,4 +1,4 @@
-"""The doctor of a user without root or an SSH key, on a real swarm whose firewalls leave the Swarm link no route."""
+"""The doctor of a user without root or an SSH key, on a real swarm whose firewalls leave the relay service no route."""
 
 from __future__ import annotations
 

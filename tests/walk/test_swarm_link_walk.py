@@ -83,7 +83,7 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         wait_for(lambda: "dnet-tui metrics" in worker.run("ps", "-eo", "args"), "the metrics collector", 60)
         # WHEN one key ends it THEN nothing is left
         app.answer("D")
-        app.wait("the Swarm link has ended")
+        app.wait("the relay service has ended")
         assert "relay" not in manager.docker("service", "ls")
         app.wait("SSH does not reach 2 nodes")
         # AND Events and the journal tell of it
@@ -92,4 +92,4 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
             app.type(view)
             app.keys("Enter")
             app.wait(f"━━ {view.title()}")
-            app.until(lambda _: "Swarm link" in app.listed(), f"the link in {view}")
+            app.until(lambda _: "relay service" in app.listed(), f"the link in {view}")

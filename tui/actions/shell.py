@@ -266,7 +266,7 @@ SHELL: tuple[ActionSpec, ...] = (
     _login(
         id="shell.node",
         title="shell on node",
-        help="Opens a login shell on the node: over SSH, or as root over the Swarm link.",
+        help="Opens a login shell on the node: over SSH, or as root over the relay service.",
         keys=("s", "x"),
         kinds=frozenset({Kind.NODE}),
         views=LIST_IDS | {"describe", "reach"},

@@ -1,4 +1,4 @@
-"""UI actions for the connections to nodes, such as reconnecting, showing host keys, or ending the Swarm link.
+"""UI actions for the connections to nodes, such as reconnecting, showing host keys, or ending the relay service.
 
 Also has the action that opens the next queued prompt, such as an SSH login question.
 """
@@ -38,7 +38,7 @@ def _has_nodes(context: ActionContext) -> Applies:
 
 def _has_link(context: ActionContext) -> Applies:
     nodes = context.ui.cluster.nodes
-    return (nodes is not None and bool(nodes.swarm_link.served)) or "no Swarm link is active"
+    return (nodes is not None and bool(nodes.swarm_link.served)) or "no relay service is active"
 
 
 def _uses_ssh(context: ActionContext) -> Applies:
@@ -87,8 +87,8 @@ _try = partial(ActionSpec, keys=("t",), when=_can_retry, run=_retry)
 _host_keys = partial(ActionSpec, title="host keys", keys=("K",), when=_can_show_keys, run=_show_keys)
 _end_link = partial(
     ActionSpec,
-    title="end Swarm link",
-    help="Ends the Swarm link, and removes everything that it started.",
+    title="end relay service",
+    help="Ends the relay service, and removes everything that it started.",
     when=_has_link,
     run=CallHandler("link-end"),
 )
@@ -130,7 +130,7 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
     program_command(
         id="link.offer",
         title="reach nodes",
-        help="Offers the ways to reach the nodes that SSH does not, such as the temporary Swarm link.",
+        help="Offers the ways to reach the nodes that SSH does not, such as the temporary relay service.",
         verb="link",
         when=_has_nodes,
         run=CallHandler("link-offer"),

@@ -96,7 +96,7 @@ def _try_nodes(workspace: Workspace, *node_ids: str) -> None:
         return
     snapshot, served = workspace.cluster.snapshot, nodes.swarm_link.served
     if node_ids and all(node_id in served and is_connected(snapshot, node_id) for node_id in node_ids):
-        workspace.hint(f"connected through the Swarm link; {workspace.ctx.hint('M')} tests SSH")
+        workspace.hint(f"connected through the relay service; {workspace.ctx.hint('M')} tests SSH")
         return
     for node_id in node_ids:
         workspace.prompts.expect_login(node_id)
@@ -120,7 +120,7 @@ def _offer_link(workspace: Workspace, *_: str) -> None:
 
 def _end_link(workspace: Workspace, *_: str) -> None:
     if workspace.node_reach is not None:
-        workspace.start_task(workspace.node_reach.end(), "end the Swarm link")
+        workspace.start_task(workspace.node_reach.end(), "end the relay service")
 
 
 def _host_keys(workspace: Workspace, node_id: str = "", *_: str) -> None:

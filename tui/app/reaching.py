@@ -55,7 +55,7 @@ def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
 
 
 class NodeReach:
-    """Gets a workspace's actions to their nodes, and starts and ends its Swarm link."""
+    """Gets a workspace's actions to their nodes, and starts and ends its relay service."""
 
     def __init__(self, workspace: Workspace, nodes: Nodes) -> None:
         self._workspace, self._cluster, self._nodes = workspace, workspace.cluster, nodes
@@ -66,7 +66,7 @@ class NodeReach:
         """Whether the user chose SSH, so that further nodes' prompts open without the question."""
         self._allowed_helpers = False
         self._unservable: set[str] = set()
-        """The nodes of which the user was last told that the Swarm link cannot serve them."""
+        """The nodes of which the user was last told that the relay service cannot serve them."""
 
     async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool, changes: bool) -> bool:
         """See ``PromptQueue.reach``."""
@@ -90,7 +90,7 @@ class NodeReach:
             if not optional:
                 await self._attempt(node_ids, lambda ctx: all(self._is_current(id, ctx) for id in node_ids), GRACE)
             await self._attempt(node_ids, decided, limit)
-            if not (patient or optional):  # the Swarm link takes longer than SSH, above all behind a firewall
+            if not (patient or optional):  # the relay service takes longer than SSH, above all behind a firewall
                 await self._wait(node_ids, lambda ctx: not self._any_busy(self._first_links(node_ids, ctx), ctx))
             ctx = self._workspace.render_context()
             needs_choice = self._blocked(node_ids, ctx, host)
@@ -125,7 +125,7 @@ class NodeReach:
                 self._raise_if_link_failed(id for id in node_ids if id not in self._unservable)
 
     async def end(self) -> None:
-        """Ends the Swarm link, after a warning if shells, port forwards or file copies use it."""
+        """Ends the relay service, after a warning if shells, port forwards or file copies use it."""
         workspace, served = self._workspace, self._nodes.swarm_link.served
         forwards = sum(one.node_id in served for one in workspace.forwards.open.values())
         copies = sum(one.node_id in served for one in workspace.running_copies)
@@ -134,15 +134,15 @@ class NodeReach:
         used += [plural(forwards, "port forward")] if forwards else []
         used += [plural(copies, "file copy", "file copies")] if copies else []
         if used and not await YesNo.ask(
-            workspace, "End the Swarm link?", (f"This interrupts {listing(used)}.",), "end"
+            workspace, "End the relay service?", (f"This interrupts {listing(used)}.",), "end"
         ):
             return
-        workspace.hint("ending the Swarm link")
+        workspace.hint("ending the relay service")
         if self._allowed_helpers:
             self._cluster.inside.helpers, self._allowed_helpers = None, False
             await self._cluster.inside.aclose()
         await self._nodes.swarm_link.end()
-        workspace.show_message("the Swarm link has ended")
+        workspace.show_message("the relay service has ended")
 
     # The steps
 
@@ -220,7 +220,7 @@ class NodeReach:
         )
 
     async def _ask(self, choices: Choices, needed: Sequence[str], optional: bool) -> tuple[bool, str]:
-        """Returns whether the user consents to the Swarm link, and ``ReachDialog.instead``."""
+        """Returns whether the user consents to the relay service, and ``ReachDialog.instead``."""
         dialogs: list[ReachDialog] = []
 
         def build(answer: Callable[[bool], None]) -> ReachDialog:
@@ -327,7 +327,7 @@ class NodeReach:
         return [id for id, obstacle in obstacles if not (host and obstacle and obstacle.step is SshStep.ENGINE)]
 
     def _first_links(self, node_ids: Iterable[str], ctx: RenderContext) -> list[str]:
-        """Returns the nodes that use the Swarm link, and whose first attempt has not failed."""
+        """Returns the nodes that use the relay service, and whose first attempt has not failed."""
         relayed = (id for id in node_ids if (status := ctx.access_status.get(id)) and status.relay)
         return [id for id in relayed if (link := ctx.snapshot.links.get(id)) and link.state is LinkState.CONNECTING]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from itertools import islice
 
 from backends.api import EventLog
@@ -23,6 +24,7 @@ _ENDS = frozenset(
 _SHORT = {"health_status": "health", "updatestate": "update"}
 #: Maximum number of events scanned to fill a strip.
 _LOOK_BACK = 1000
+_TASK_ID_SUFFIX = re.compile(r"(\.[a-z0-9]{4})[a-z0-9]{21}$")
 _SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
 
 #: Clock skew in seconds that is tolerated without a warning.
@@ -38,7 +40,7 @@ _KINDS = {kind.value: kind for kind in Kind if kind not in (Kind.STACK, Kind.PRO
 def event_key(event: Event) -> Key | None:
     """Returns the key of the Docker object that an event is about.
 
-    Returns ``None`` for unsupported object types, for the service of a Swarm link, which no list has, and for entries
+    Returns ``None`` for unsupported object types, for the service of a relay service, which no list has, and for entries
     that only mark a gap or reconnect in the event stream.
     """
     kind = _KINDS.get(event.type)
@@ -68,10 +70,16 @@ def event_object(event: Event) -> str:
 
 
 def event_text(event: Event, snapshot: Snapshot) -> str:
-    """Returns an event's message. What a Swarm link's service is for is known only after its event."""
+    """Returns an event's message. What a relay service's service is for is known only after its event."""
     if event.action in ("create", "remove") and _is_of_link(event):
         return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
     return event.text
+
+
+def short_event_text(event: Event, snapshot: Snapshot) -> str:
+    """Returns an event's message for a table row. The task ID in a container's name is cut to four characters."""
+    text = event_text(event, snapshot)
+    return _TASK_ID_SUFFIX.sub(r"\1", text) if event.type == "network" else text
 
 
 def mark_text(event: Event, snapshot: Snapshot) -> str:
@@ -150,7 +158,7 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
         ("".join([f"{fit(text, size)}  " for text, size in origin if size]), "muted"),
         (f"{fit(event_object(event), name, truncate='m')}  ", ""),
         *fit(event_action(event), action),
-        (f"  {clean(event_text(event, ctx.snapshot))}", ""),
+        (f"  {clean(short_event_text(event, ctx.snapshot))}", ""),
     )
     return cut_line(row, width)
 

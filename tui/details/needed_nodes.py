@@ -1,4 +1,4 @@
-"""Works out from the manager's data which nodes a command needs, so that the Swarm link starts on no others."""
+"""Works out from the manager's data which nodes a command needs, so that the relay service starts on no others."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ class Choices(Struct, frozen=True, kw_only=True):
     """By node ID; ``None`` for a node on which SSH is still being tried."""
     plans: tuple[RelayPlan, ...] = ()
     refusal: str = ""
-    """Why the Swarm link is not offered."""
+    """Why the relay service is not offered."""
     relay_image: str = ""
     journaled: bool = True
     """False if the journal cannot be written."""
@@ -84,7 +84,7 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
         choice("y", "Connect through the Swarm", " (temporary)")
         _consent(sheet, choices, pulls)
     else:
-        choice("", "The Swarm link is not available")
+        choice("", "The relay service is not available")
         if choices.refusal:
             sheet.text(choices.refusal, indent=3)
     add(unserved, "fail", 3)

@@ -212,7 +212,7 @@ def known_key_rows(node: Node, access_status: NodeAccessStatus | None, ctx: Rend
     sheet.rows.append(BLANK)
     report = access_status.link if access_status is not None else None
     if access_status is not None and access_status.relay is not None:
-        sheet.text(f"{node.name} uses the Swarm link, not its own SSH server.")
+        sheet.text(f"{node.name} uses the relay service, not its own SSH server.")
         sheet.gap()
         _fingerprint(sheet, "fingerprint", access_status.relay.fingerprint or "not received yet")
         sheet.gap()

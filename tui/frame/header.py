@@ -160,7 +160,7 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
     """Returns the header bar's notices, such as ``join pending``, ``1 pending login`` and ``ssh 5 of 7``.
 
     They show hosts that are still joining the swarm, prompts that the user has not answered, and how many nodes are
-    connected over SSH or the Swarm link.
+    connected over SSH or the relay service.
     """
     out: list[BarItem] = []
     if ctx.joining:
@@ -283,16 +283,16 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
 
 
 def _node_count(ctx: RenderContext, counts: Counts, wide: bool, gap: str) -> list[BarItem]:
-    """Returns ``nodes 8``, or ``nodes 8, 2 unreached (A)`` if SSH does not reach some. That part is dropped first."""
+    """Returns ``nodes 8``, or ``nodes 8, 2 without SSH (A)``. The second part is dropped first when space is short."""
     count, blocked = _count("nodes", len(ctx.snapshot.nodes), counts.nodes, wide), len(blocked_nodes(ctx))
     if not blocked:
         return [BarItem(line(count, gap), "nodes", _PROBLEM if counts.nodes else 2)]
     key = ctx.hint("A")
     hint = () if ctx.pending_confirmations or logins_waiting(ctx) else _key_hint(key)  # the key opens those first
-    unreached = line((", ", "muted"), (f"{blocked:,} unreached", "warn bold"), hint)
+    without_ssh = line((", ", "muted"), (f"{blocked:,} {'without' if wide else 'no'} SSH", "warn bold"), hint)
     return [
         BarItem(count, "nodes", _PROBLEM),
-        BarItem(unreached, f"key:{key}" if hint else "nodes", _PROBLEM - 1),
+        BarItem(without_ssh, f"key:{key}" if hint else "nodes", _PROBLEM - 1),
         BarItem(line(gap), "nodes", _PROBLEM),
     ]
 
@@ -337,7 +337,8 @@ def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
     sign: Span = (sym("ok" if all_up else "look") + " ", "ok" if all_up else "warn")
     ratio = f"{status.reachable} of {status.managers}" if wide else f"{status.reachable}/{status.managers}"
     text: Span = (ratio, "" if all_up else "warn bold")
-    return [BarItem((("quorum ", "muted"),), "overview", 0 if wide else 1), BarItem(line(sign, text, gap), "overview")]
+    name = line(("quorum " if wide else "mgr ", "muted"))
+    return [BarItem(name, "overview", 0 if wide else 3), BarItem(line(sign, text, gap), "overview")]
 
 
 def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wide: bool) -> Line:

@@ -16,7 +16,7 @@ _YES: Option = (
     "",
     "when dnet-tui runs in a container: continue even if your configuration is not mounted",
 )
-#: Default of ``--timeout`` if the Swarm link may start: SSH must fail first, and a node may pull an image.
+#: Default of ``--timeout`` if the relay service may start: SSH must fail first, and a node may pull an image.
 LINK_TIMEOUT = 30.0
 _TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for responses; 10 by default")
 _ONE_JSON: Option = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
@@ -211,7 +211,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
 #: What ``--via-swarm`` may need. Commands that make changes describe these options themselves.
 _FOR_LINK: tuple[Option, ...] = (
     ("--confirm", "", "NAME", "the context's name; required for --via-swarm in a context marked production"),
-    ("--without-journal", "", "", "start the Swarm link even if dnet-tui cannot record it in its journal"),
+    ("--without-journal", "", "", "start the relay service even if dnet-tui cannot record it in its journal"),
 )
 OPTIONS |= {
     command: (*rows, *(row for row in _FOR_LINK if row[0] not in {own[0] for own in rows}))
@@ -449,7 +449,7 @@ class Arguments:
     yes: bool = False
     confirm: str = ""
     confirmations: tuple[str, ...] = ()
-    """Every ``--confirm``: in production, the Swarm link and the command may each need one."""
+    """Every ``--confirm``: in production, the relay service and the command may each need one."""
     sample: bool = False
     line: bool = False
     tools: bool = False

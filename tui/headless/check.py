@@ -47,7 +47,7 @@ CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
 #: Seconds of the timeout that are not spent waiting for other nodes, unless a per-node check was named. The managers
 #: have most of the data, and monitoring agents wait only ten seconds.
 _RESERVE = 7.0
-#: The same while a Swarm link is starting; it is left for the metrics and for removing the link.
+#: The same while a relay service is starting; it is left for the metrics and for removing the link.
 _LINK_RESERVE = 3.0
 #: Maximum number of problems in the status line; JSON has all of them.
 _MAX_PROBLEMS = 20

@@ -138,7 +138,7 @@ class Finder:
 async def needed_nodes(cluster: Cluster, names: Sequence[str], node: str, limit: float) -> frozenset[str] | None:
     """Returns the IDs of the nodes to search for ``names``, given ``--node``. It may replace the cluster's interest.
 
-    ``None`` means all, as always if the Swarm link cannot start.
+    ``None`` means all, as always if the relay service cannot start.
     """
     if not names or not starts_links(cluster):
         return None

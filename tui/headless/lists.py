@@ -164,7 +164,7 @@ async def _read_drift(cluster: Cluster, snapshot: Snapshot) -> dict[str, StackDr
 
 
 def _with_route(record: Record, status: NodeAccessStatus | None) -> Record:
-    """Adds to a node's record whether it is reached over SSH or the Swarm link, and the link's route."""
+    """Adds to a node's record whether it is reached over SSH or the relay service, and the link's route."""
     if status is None or record["reached"] != "live":
         return {**record, "reached_via": "", "route": ""}
     route, how = str(status.relay.route or "") if status.relay else "", str(record["reached_how"])

@@ -21,7 +21,7 @@ _ENVIRONMENT = (
     ("DOCKER_HOST, DOCKER_CONTEXT, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "the engine, as for the docker CLI"),
     ("DNET_TUI_CONFIG", "path of the configuration file"),
     ("DNET_TUI_READONLY", "set to true to refuse every change"),
-    ("DNET_TUI_VIA_SWARM", "set to never to forbid the Swarm link"),
+    ("DNET_TUI_VIA_SWARM", "set to never to forbid the relay service"),
     ("DNET_TUI_NO_CONFIG", "in a container, set to 1 to skip the missing-configuration warning"),
     ("XDG_CONFIG_HOME, XDG_STATE_HOME, XDG_CACHE_HOME", "base directories for the files below"),
 )

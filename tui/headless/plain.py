@@ -244,7 +244,7 @@ def _ssh_error(cluster: Cluster, node_id: str) -> BackendError | None:
 
 
 def _obstacle(cluster: Cluster, node_id: str) -> SshObstacle | None:
-    """Returns what keeps SSH from a node, unless the node is down or the Swarm link has taken over."""
+    """Returns what keeps SSH from a node, unless the node is down or the relay service has taken over."""
     node = cluster.snapshot.nodes.get(node_id)
     if cluster.nodes is None or node is None or node.state != "ready":
         return None

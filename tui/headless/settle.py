@@ -199,7 +199,7 @@ async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> boo
 
 
 def starting_links(cluster: Cluster) -> frozenset[str]:
-    """Returns the IDs of the nodes whose Swarm link is starting. Their engines may still count as unreachable."""
+    """Returns the IDs of the nodes whose relay service is starting. Their engines may still count as unreachable."""
     nodes = cluster.nodes
     if nodes is None:
         return frozenset()
@@ -208,7 +208,7 @@ def starting_links(cluster: Cluster) -> frozenset[str]:
 
 
 def starts_links(cluster: Cluster) -> bool:
-    """Returns whether contacting a node may start the Swarm link on it, so that only needed nodes should be."""
+    """Returns whether contacting a node may start the relay service on it, so that only needed nodes should be."""
     return cluster.nodes is not None and cluster.nodes.swarm_link.automatic
 
 

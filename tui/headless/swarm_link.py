@@ -1,4 +1,4 @@
-"""The Swarm link in scripts: the consent to it, and what is printed and journaled when it starts and ends."""
+"""The relay service in scripts: the consent to it, and what is printed and journaled when it starts and ends."""
 
 from __future__ import annotations
 
@@ -31,15 +31,15 @@ _GATHER = 0.25
 async def script_policy(
     options: StartOptions, config: Settings, spec: EndpointSpec, args: Arguments, snapshot: Callable[[], Snapshot]
 ) -> RelayPolicy:
-    """Returns what the Swarm link may do for a command, and adjusts ``args`` if the link may start.
+    """Returns what the relay service may do for a command, and adjusts ``args`` if the link may start.
 
     Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed, and ``BackendError`` if it cannot be
     recorded.
     """
     if args.command == "record":
         if options.via_swarm:
-            raise UsageError("record only reads the cluster, and the Swarm link creates a service; omit --via-swarm")
-        return RelayPolicy(mode=ViaSwarm.NEVER, refusal="The recorder never starts the Swarm link.")
+            raise UsageError("record only reads the cluster, and the relay service creates a service; omit --via-swarm")
+        return RelayPolicy(mode=ViaSwarm.NEVER, refusal="The recorder never starts the relay service.")
     decide = functools.partial(
         relay_policy,
         config,
@@ -84,11 +84,11 @@ async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bo
     problem = journal_problem(path)
     if not problem or args.without_journal:
         return True
-    text = f"{problem} The Swarm link is not started; --without-journal starts it anyway."
+    text = f"{problem} The relay service is not started; --without-journal starts it anyway."
     if not requested:
         plain.print_message(text)
         return False
-    if not plain.can_ask() or not await plain.agrees(f"{problem} Start the Swarm link without a journal entry?"):
+    if not plain.can_ask() or not await plain.agrees(f"{problem} Start the relay service without a journal entry?"):
         raise BackendError(text)
     return True
 
@@ -106,7 +106,7 @@ def _recorder(
     def say_started() -> None:
         if unannounced:
             nodes = listing(sorted(unannounced), plain.MAX_NAMES)
-            say(f"starting the Swarm link on {nodes}: {_WHAT}, removed when this command ends")
+            say(f"starting the relay service on {nodes}: {_WHAT}, removed when this command ends")
             unannounced.clear()
 
     def record(record: RelayRecord) -> None:
@@ -116,7 +116,7 @@ def _recorder(
         elif record.action == "end":
             say_started()
         if record.problem:
-            say(f"the Swarm link may have left something: {record.problem}")
+            say(f"the relay service may have left something: {record.problem}")
         write(record)
 
     return record

@@ -55,7 +55,7 @@ class PromptQueue(Protocol):
         """Connects to the nodes that an action needs. If SSH does not reach one, asks the user how, and waits.
 
         Returns ``False`` if the user cancels. ``True`` means "go ahead", not that every node is connected. Raises
-        ``BackendError`` if the Swarm link fails.
+        ``BackendError`` if the relay service fails.
 
         With ``optional``, the action can do with fewer nodes: it goes ahead after a no or a failure, and the user is
         asked only once. With ``host``, it needs only a login, not the engine. Unless it is ``patient``, it goes ahead

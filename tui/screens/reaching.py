@@ -26,7 +26,7 @@ _MAX_ROWS = 3
 
 
 class ReachDialog(ConfirmDialog):
-    """Asks once, for all nodes, how to reach those that SSH does not. Yes is the consent to the Swarm link."""
+    """Asks once, for all nodes, how to reach those that SSH does not. Yes is the consent to the relay service."""
 
     confirm_label = "connect"
 

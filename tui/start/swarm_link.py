@@ -1,4 +1,4 @@
-"""Decides from the configuration and the command line what the Swarm link may do, for the UI and for scripts."""
+"""Decides from the configuration and the command line what the relay service may do, for the UI and for scripts."""
 
 from __future__ import annotations
 
@@ -37,20 +37,20 @@ def relay_policy(
     marks = config.marks(spec)
     locked = config.effective_readonly(readonly or marks.readonly)
     if isinstance(locked, str):
-        refusal = f"The Swarm link is off because the configuration is invalid. {locked}"
+        refusal = f"The relay service is off because the configuration is invalid. {locked}"
     elif locked:
         guard = "--readonly" if readonly else "the setting readonly"
-        refusal = f"The Swarm link is off because this session is read-only ({guard})."
+        refusal = f"The relay service is off because this session is read-only ({guard})."
     elif config_missing:
         refusal = (
-            "The Swarm link is off because dnet-tui runs in a container that cannot see your configuration. "
+            "The relay service is off because dnet-tui runs in a container that cannot see your configuration. "
             + own_container.CONFIG_HINT
         )
     elif "never" in (config.via_swarm, marks.via_swarm):
         where = "" if config.via_swarm == "never" else " for this context"
-        refusal = f'The Swarm link is off because the configuration has via_swarm = "never"{where}.'
+        refusal = f'The relay service is off because the configuration has via_swarm = "never"{where}.'
     elif not config.ssh:
-        refusal = "The Swarm link is off because ssh = false or DNET_TUI_SSH forbids connections to other nodes."
+        refusal = "The relay service is off because ssh = false or DNET_TUI_SSH forbids connections to other nodes."
     else:
         refusal = ""
     if refusal and requested:
@@ -68,7 +68,7 @@ def relay_policy(
 
 
 def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
-    """Returns the names that confirm the Swarm link, the one to ask for first; empty outside production.
+    """Returns the names that confirm the relay service, the one to ask for first; empty outside production.
 
     The engine also counts as production if it is at the address of a docker context with that mark.
     """
@@ -80,7 +80,7 @@ def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
 
 
 def journal_problem(path: Path | None) -> str:
-    """Returns why the journal at ``path`` could not record the Swarm link; empty if it can."""
+    """Returns why the journal at ``path`` could not record the relay service; empty if it can."""
     from backends.change.run.journal import Journal
 
     try:
@@ -107,6 +107,6 @@ def journal_recorder(
         try:
             journal().add(record, snapshot(), time.time())
         except OSError as error:
-            warn(f"{error} The Swarm link's {record.action} is not recorded in the journal.")
+            warn(f"{error} The relay service's {record.action} is not recorded in the journal.")
 
     return record

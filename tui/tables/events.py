@@ -16,6 +16,7 @@ from tui.details.events import (
     event_text,
     format_clock_skew,
     mark_text,
+    short_event_text,
 )
 from tui.details.sheet import Sheet, one_row, pairs
 from tui.locations import Location
@@ -230,7 +231,7 @@ def _action(row: EventRow, ctx: RenderContext) -> Line:
 
 def _what(row: EventRow, ctx: RenderContext) -> Line:
     if not row.is_mark:
-        return line(event_text(row.event, ctx.snapshot))
+        return line(short_event_text(row.event, ctx.snapshot))
     return line((mark_text(row.event, ctx.snapshot), "warn"), (f" {sym('gap') * 12}", "warn"))
 
 

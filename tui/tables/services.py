@@ -17,8 +17,12 @@ from tui.text.ago import stamp
 from tui.text.span import Line, line
 from tui.text.symbols import health_state
 
-#: Abbreviations of ``--mode`` values that fit the column.
-MODES = {Mode.REPLICATED: "repl", Mode.GLOBAL: "global", Mode.REPLICATED_JOB: "job", Mode.GLOBAL_JOB: "gl job"}
+MODES = {
+    Mode.REPLICATED: "replicated",
+    Mode.GLOBAL: "global",
+    Mode.REPLICATED_JOB: "job",
+    Mode.GLOBAL_JOB: "global job",
+}
 
 
 class ServiceRow(Value, frozen=True, kw_only=True):
@@ -160,12 +164,12 @@ def _record(row: ServiceRow, ctx: RenderContext) -> Record:
 
 _COLUMNS: tuple[Column[ServiceRow], ...] = (
     name_column("name", "NAME", 22, _name, lambda r, ctx: r.service.name, narrow=17),
-    text_column("mode", "MODE", 6, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
+    text_column("mode", "MODE", 10, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
     Column("replicas", "REPLICAS", 8, _replicas, _missing, align="r", keep=True, sort_key="C"),
     state_column(14, _state, lambda r, ctx: health(r.service, ctx).state),
     *metric_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I"),
-    Column("ports", "PORTS", 10, _ports, _lowest_port, drop_order=5, sort_key="P", narrow=8),
+    Column("ports", "PORTS", 10, _ports, _lowest_port, drop_order=5, sort_key="P", narrow=9),
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W"),
     age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),
     text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z"),

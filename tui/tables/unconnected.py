@@ -38,10 +38,10 @@ def coverage_note(ctx: RenderContext, location: Location) -> str:
 
 
 def coverage_gaps(ctx: RenderContext) -> str:
-    """Returns why nodes are missing from ``coverage_note``, as the header counts them: ``1 down, 1 unreached``."""
+    """Returns why nodes are missing from ``coverage_note``, as the header counts them: ``1 down, 1 without SSH``."""
     snapshot = ctx.snapshot
     down = sum(node.state == "down" and not is_connected(snapshot, node.id) for node in snapshot.nodes.values())
-    counts = {"down": down, "unreached": len(blocked_nodes(ctx))}
+    counts = {"down": down, "without SSH": len(blocked_nodes(ctx))}
     return ", ".join(f"{count:,} {label}" for label, count in counts.items() if count)
 
 

@@ -94,12 +94,12 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
         name = index.task_name(task) if task is not None else unnamed
         (running if container.state in RUNNING else stopped).append(name or container.id[:12])
     if not running and isinstance(resource, Image) and _is_borrowed(resource, snapshot):
-        running.append("the Swarm link (:unlink ends it)")
+        running.append("the relay service (:unlink ends it)")
     return listing(running), listing(stopped)
 
 
 def _is_borrowed(image: Image, snapshot: Snapshot) -> bool:
-    """Returns whether the task of a Swarm link, whose container is not listed, runs ``image``."""
+    """Returns whether the task of a relay service, whose container is not listed, runs ``image``."""
     borrowed = [relay.image for relay in snapshot.relays.values() if relay.node_id == image.node_id]
     return any(
         (_digest(name) or name) in (image.image_id, *map(_digest, image.digests))

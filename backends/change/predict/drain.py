@@ -95,7 +95,7 @@ class Drain:
     full_networks: tuple[str, ...] = ()
     """Networks without enough free addresses for the tasks that move."""
     linked: tuple[str, ...] = ()
-    """Names of the nodes that a Swarm link serves; the drain stops its task."""
+    """Names of the nodes that a relay service serves; the drain stops its task."""
 
     @property
     def message(self) -> str:
@@ -160,7 +160,7 @@ class Drain:
         if self.standalone:
             yield "stays", f"{listing(self.standalone)}: standalone, keeps running"
         if self.linked:
-            yield "link", f"the Swarm link to {listing(self.linked)} ends"
+            yield "link", f"the relay service to {listing(self.linked)} ends"
 
     @property
     def leaves_data(self) -> bool:

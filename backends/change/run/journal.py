@@ -31,8 +31,10 @@ from backends.redaction import redacted_text
 
 #: Format version in each line. Format 1 lines have neither this nor the swarm ID.
 FORMAT = 2
-#: Start of ``JournalEntry.line`` in the entries of the Swarm link; its action follows.
-SWARM_LINK = "Swarm link: "
+#: Start of ``JournalEntry.line`` in the entries of the relay service; its action follows.
+RELAY = "Relay service: "
+#: The same prefix in journals written by 0.16.0 and earlier.
+_OLD_RELAY = "Swarm link: "
 #: Start of ``JournalEntry.line`` for a fix that ran in a shell; ``NODE: COMMAND`` follows.
 NODE_COMMAND = "Shell on "
 #: Bytes read from the end to show the last entries.
@@ -71,7 +73,7 @@ class ChangeStatus(StrEnum):
     DRY = "dry run"
     """The change was planned but not sent."""
     REQUESTED = "requested"
-    """The Swarm link was about to start, and has not reached all of its nodes yet. Its end is a separate entry."""
+    """The relay service was about to start, and has not reached all of its nodes yet. Its end is a separate entry."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,8 +122,13 @@ class JournalEntry:
 
     @property
     def is_command(self) -> bool:
-        """False for an entry of the Swarm link or of a shell command, whose ``line`` cannot be run."""
-        return not self.line.startswith((SWARM_LINK, NODE_COMMAND))
+        """False for an entry of the relay service or of a shell command, whose ``line`` cannot be run."""
+        return not self.is_relay and not self.line.startswith(NODE_COMMAND)
+
+    @property
+    def is_relay(self) -> bool:
+        """True if the entry records the start or end of the relay service."""
+        return self.line.startswith((RELAY, _OLD_RELAY))
 
     @property
     def keys(self) -> tuple[Key, ...]:

@@ -1,4 +1,4 @@
-"""Records in the journal when the Swarm link starts and ends, and when leftovers of other runs are removed."""
+"""Records in the journal when the relay service starts and ends, and when leftovers of other runs are removed."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import replace
 from uuid import uuid4
 
 from backends.access.swarm_link import RelayRecord
-from backends.change.run.journal import SWARM_LINK, ChangeStatus, Journal, JournalEntry, cluster_ids
+from backends.change.run.journal import RELAY, ChangeStatus, Journal, JournalEntry, cluster_ids
 from backends.model import Snapshot
 from backends.peers import user_name
 from backends.state.wording import listing, plural
@@ -21,7 +21,7 @@ _REACHED = f"These nodes were reached through a temporary service with root righ
 
 
 class LinkJournal:
-    """Turns the records of one session's Swarm link into journal entries."""
+    """Turns the records of one session's relay service into journal entries."""
 
     def __init__(self, journal: Journal, context: str) -> None:
         self._journal, self._context = journal, context
@@ -40,7 +40,7 @@ class LinkJournal:
             self._settle_starts(has_ended=True)
         swarm, engine = cluster_ids(snapshot)
         entry = JournalEntry(
-            *(now, self._context, SWARM_LINK + record.action, ChangeStatus.REQUESTED.value, _START),
+            *(now, self._context, RELAY + record.action, ChangeStatus.REQUESTED.value, _START),
             id=uuid4().hex[:12],
             swarm=swarm,
             engine=engine,

@@ -53,7 +53,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
 
     async def holdings(node: Node) -> tuple[int, bool]:
         """Returns how many of the volumes a node has, and whether it has the image."""
-        if not (starts_links and distance(node.id) > 1):  # a lookup does not justify starting the Swarm link
+        if not (starts_links and distance(node.id) > 1):  # a lookup does not justify starting the relay service
             with contextlib.suppress(BackendError, TimeoutError):
                 async with asyncio.timeout(_LOOKUP_TIMEOUT):
                     engine = await cluster.engine_at(node.id)

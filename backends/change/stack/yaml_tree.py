@@ -1,4 +1,4 @@
-"""Parses YAML into nodes that know their lines, and looks up keys and values in them."""
+"""Parses YAML into a tree of nodes with line numbers, and looks up keys and values in it."""
 
 from __future__ import annotations
 

@@ -324,11 +324,12 @@ def _text(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
 
 
 def _describe_node(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
-    """Returns ``on NODE`` for a task, or ``moved here from NODE`` if its predecessor ran on another node."""
+    """Returns ``on NODE`` for a task, or ``moved from OLD to NODE`` if its predecessor ran on another node."""
     earlier = [t for t in slot if t.id != task.id and (t.created or 0.0) < (task.created or 0.0)]
     before = max(earlier, key=lambda t: t.created or 0.0, default=None) if task.slot else None
     if before is not None and before.node_id and before.node_id != task.node_id:
-        return f"moved here from {_node(draft, before.node_id)}"
+        destination = f" to {_node(draft, task.node_id)}" if task.node_id else ""
+        return f"moved from {_node(draft, before.node_id)}{destination}"
     return f"on {_node(draft, task.node_id)}" if task.node_id else ""
 
 

@@ -1,4 +1,4 @@
-"""Keeps the objects of Swarm links, and the revisions and locks of stacks, apart from the user's objects."""
+"""Keeps the objects of relay services, and the revisions and locks of stacks, apart from the user's objects."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
     if event.type != "service":
         return None
     if event.action in ("create", "remove"):
-        return replace(event, text="a service of a Swarm link")  # ``describe.relay_text`` says more, once it can
+        return replace(event, text="a service of a relay service")  # ``describe.relay_text`` says more, once it can
     return event if event.text else None
 
 

@@ -98,7 +98,7 @@ def test_the_cursor_snaps_to_an_incident_and_explains_its_cell() -> None:
     assert "down for 48 s" in joined(chart.detail(lanes["shop_db"], 100).lines)
     assert joined(chart.detail(lanes["worker-2"], 100).lines).splitlines() == [
         "? node logs: SSH has no key for worker-2.",
-        "  Start the Swarm link.",
+        "  Start the relay service.",
     ]
 
 

@@ -52,7 +52,7 @@ GAPS = (
         lane=UNREACHED,
         source="node logs",
         reason="SSH has no key for worker-2.",
-        hint="Start the Swarm link.",
+        hint="Start the relay service.",
         total=True,
     ),
 )

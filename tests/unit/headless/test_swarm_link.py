@@ -122,8 +122,8 @@ async def test_start_and_failed_end_are_reported(line: str, announced: bool, cap
     policy.record(RelayRecord("start", ("w1",)))
     policy.record(RelayRecord("end", ("w1", "w2"), "No response."))
     out, err = capfd.readouterr()
-    assert (out, "starting the Swarm link on w1 and w2: a temporary service" in err) == ("", announced)
-    assert err.endswith("dnet-tui: the Swarm link may have left something: No response.\n")
+    assert (out, "starting the relay service on w1 and w2: a temporary service" in err) == ("", announced)
+    assert err.endswith("dnet-tui: the relay service may have left something: No response.\n")
     assert [e.outcome for e in Journal(Path(folders.state(), "journal.jsonl")).tail()] == ["failing", "unknown"]
 
 
@@ -154,7 +154,7 @@ def test_one_hint_for_all_nodes(refusal: str, capfd: pytest.CaptureFixture[str])
 
 
 async def test_starting_link_is_awaited_although_ssh_has_failed() -> None:
-    # GIVEN a node whose SSH login was refused, and whose Swarm link comes up while the command waits
+    # GIVEN a node whose SSH login was refused, and whose relay service comes up while the command waits
     statuses = {"n2": NodeAccessStatus(obstacle=NO_KEY, relay=RelayStatus())}
     cluster = cluster_with(statuses)
 

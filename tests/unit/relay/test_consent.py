@@ -1,4 +1,4 @@
-"""Which nodes switch from SSH to the Swarm link, and when. The tasks themselves are tested in the lab."""
+"""Which nodes switch from SSH to the relay service, and when. The tasks themselves are tested in the lab."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The Swarm link's pure parts: the borrowed image, a task's failure, leftovers, and the first program."""
+"""The relay service's pure parts: the borrowed image, a task's failure, leftovers, and the first program."""
 
 from __future__ import annotations
 

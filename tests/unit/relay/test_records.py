@@ -1,4 +1,4 @@
-"""What the Swarm link reports for the journal."""
+"""What the relay service reports for the journal."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The objects of a Swarm link stay out of lists and plans, and the event log has one line for its start and its end."""
+"""The objects of a relay service stay out of lists and plans, and the event log has one line for its start and its end."""
 
 from __future__ import annotations
 
@@ -76,10 +76,10 @@ def test_relays_follow_events_and_ignore_late_responses() -> None:
     assert not fold(removed.snapshot, [Listing(Kind.SERVICE, [RELAY], NOW + 6)]).snapshot.relays
 
     start, end = created.events[0], removed.events[0]
-    assert (start.severity, event_text(start, created.snapshot)) == ("ok", "a service of a Swarm link")
-    assert event_text(start, fetched.snapshot) == "Swarm link to w1 started by ops"
-    assert (end.severity, event_text(end, removed.snapshot)) == ("", "Swarm link to w1 ended (started by ops)")
-    assert event_text(start, removed.snapshot) == "Swarm link to w1 started by ops"
+    assert (start.severity, event_text(start, created.snapshot)) == ("ok", "a service of a relay service")
+    assert event_text(start, fetched.snapshot) == "relay service to w1 started by ops"
+    assert (end.severity, event_text(end, removed.snapshot)) == ("", "relay service to w1 ended (started by ops)")
+    assert event_text(start, removed.snapshot) == "relay service to w1 started by ops"
     assert event_key(start) is None
 
 
@@ -107,8 +107,11 @@ def test_a_link_starts_and_ends_once_whatever_routes_it_tries(steps: str) -> Non
         snapshot, log = result.snapshot, [*log, *result.events]
     # THEN only the first event is a start, and only the last an end
     first, *between, last = (event_text(one, snapshot) for one in log)
-    assert (first, last) == ("Swarm link to w1 started by ops", "Swarm link to w1 ended (started by ops)")
-    assert sorted(between) == ["another service for the Swarm link to w1", "unused service of the Swarm link to w1"]
+    assert (first, last) == ("relay service to w1 started by ops", "relay service to w1 ended (started by ops)")
+    assert sorted(between) == [
+        "another service for the relay service to w1",
+        "unused service of the relay service to w1",
+    ]
 
 
 def test_the_events_view_is_redrawn_once_the_relay_is_known() -> None:
@@ -170,13 +173,13 @@ def test_a_survey_does_not_offer_the_link_for_pruning() -> None:
 def test_plans_allow_for_the_link() -> None:
     snapshot = linked()
     assert free_subnets(used_subnets(snapshot), [("10.0.0.0/8", 24)], 1) == ("10.0.4.0/24",)
-    assert ("link", "the Swarm link to w1 ends") in drain([snapshot.nodes["w1"]], snapshot).facts()
+    assert ("link", "the relay service to w1 ends") in drain([snapshot.nodes["w1"]], snapshot).facts()
     assert "link" not in dict(drain([snapshot.nodes["w2"]], snapshot).facts())
     assert all(effect.kind != "container" for effect in swarm.left([{"Id": "c1", "Labels": LABELS}], snapshot))
 
 
 @pytest.mark.parametrize(
-    ("node_id", "refused"), [("mgr", {"old:1": "is used by the Swarm link (:unlink ends it)"}), ("w1", {})]
+    ("node_id", "refused"), [("mgr", {"old:1": "is used by the relay service (:unlink ends it)"}), ("w1", {})]
 )
 def test_a_borrowed_image_is_in_use_on_its_node(node_id: str, refused: dict[str, str]) -> None:
     image = Image(image_id="sha256:9", node_id="mgr", tags=("old:1",), digests=(f"old@{DIGEST}",))
@@ -189,5 +192,5 @@ def test_a_borrowed_image_is_in_use_on_its_node(node_id: str, refused: dict[str,
     ("kind", "name"), [(Kind.SERVICE, NAME), (Kind.NETWORK, "n-relay"), (Kind.CONFIG, CONFIG.name)]
 )
 def test_a_command_is_told_whose_object_it_names(kind: Kind, name: str) -> None:
-    assert ["belongs to a Swarm link" in one.message for one in unknown([name], linked(), kind)] == [True]
+    assert ["belongs to a relay service" in one.message for one in unknown([name], linked(), kind)] == [True]
     assert ["not found" in one.message for one in unknown(["dnet-tui-relay-zz"], linked(), kind)] == [True]

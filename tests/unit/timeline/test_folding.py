@@ -316,7 +316,9 @@ def test_the_journal_counts_only_what_was_applied_to_this_swarm() -> None:
         entry("docker volume rm c", swarm="other"),
     )
 
-    assert summaries(fold(journal=(*journal, entry("Swarm link: start")))) == [(2000, "docker volume rm a")]
+    assert summaries(fold(journal=(*journal, entry("Relay service: start"), entry("Swarm link: start")))) == [
+        (2000, "docker volume rm a")
+    ]
 
 
 def test_a_restart_of_the_only_manager_is_no_change_of_the_leader() -> None:

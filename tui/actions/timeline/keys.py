@@ -83,7 +83,7 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
     page_key(
         "timeline.link",
         "reach nodes",
-        "Offers the ways to reach the nodes that SSH does not, such as the temporary Swarm link.",
+        "Offers the ways to reach the nodes that SSH does not, such as the temporary relay service.",
         "L",
         call="link-offer",
         views=frozenset({"timeline", "incident", "gaps"}),

@@ -55,17 +55,17 @@ def blocked_nodes(ctx: RenderContext) -> list[str]:
 
 
 def linked_nodes(ctx: RenderContext) -> list[str]:
-    """Returns the IDs of the nodes that use the Swarm link, or are trying to."""
+    """Returns the IDs of the nodes that use the relay service, or are trying to."""
     return [node_id for node_id, status in ctx.access_status.items() if status.relay is not None]
 
 
 def link_summary(ctx: RenderContext, *, short: bool = False) -> str:
-    """Returns a text such as ``Swarm link to 2 of 3 nodes`` or ``link 2/3``; empty if no node uses the link."""
+    """Returns a text such as ``relay service to 2 of 3 nodes`` or ``relay 2/3``; empty if no node uses the link."""
     phases = [status.relay.phase for status in ctx.access_status.values() if status.relay is not None]
     if not phases:
         return ""
     part = "" if (up := phases.count("up")) == len(phases) else f"{up}/" if short else f"{up} of "
-    return f"link {part}{len(phases)}" if short else f"Swarm link to {part}{plural(len(phases), 'node')}"
+    return f"relay {part}{len(phases)}" if short else f"relay service to {part}{plural(len(phases), 'node')}"
 
 
 def held_questions(ctx: RenderContext) -> set[Question]:
@@ -159,7 +159,7 @@ def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Q
     if access_status is None:
         return None
     if access_status.relay is not None:
-        targets = access_status.targets  # SSH is tried as well while the Swarm link has failed
+        targets = access_status.targets  # SSH is tried as well while the relay service has failed
     elif access_status.link is not None and _phase(access_status) == "asking":
         targets = (access_status.link.target,)
     else:
@@ -235,8 +235,8 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
     problem = access_status.problem if access_status is not None else None
     if access_status is not None and access_status.relay is not None and link.state is not LinkState.STALE:
         if access_status.relay.phase != "failed":
-            return 3, row("changing", "starting the Swarm link"), ()
-        return 1, row("fail", f"no Swarm link: {access_status.relay.reason or problem}"), ctx.key_hint("t", "retry")
+            return 3, row("changing", "starting the relay service"), ()
+        return 1, row("fail", f"no relay service: {access_status.relay.reason or problem}"), ctx.key_hint("t", "retry")
     obstacle = access_status.obstacle if access_status is not None and is_blocked(node.id, ctx) else None
     if obstacle is not None and not isinstance(problem, errors.HostKeyChanged):
         return 0, row("look", f"not connected: {obstacle.reason}"), ctx.key_hint("A", "connect")
@@ -259,7 +259,7 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
 
 
 def link_notes(ctx: RenderContext, *, linked: bool = False) -> list[Line]:
-    """Returns a row that names the key for nodes that SSH does not reach; with ``linked``, one for the Swarm link."""
+    """Returns a row that names the key for nodes that SSH does not reach; with ``linked``, one for the relay service."""
     rows: list[Line] = []
     if blocked := len(blocked_nodes(ctx)):
         rows.append(
@@ -327,7 +327,7 @@ def _relay(sheet: Sheet, node: Node, access_status: NodeAccessStatus, relay: Rel
 
 
 def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
-    """Names the Swarm links to a node that other runs of dnet-tui have started."""
+    """Names the relay services to a node that other runs of dnet-tui have started."""
     ctx = sheet.ctx
     if not ctx.snapshot.relays or (own is not None and not own.service):
         return
@@ -336,7 +336,9 @@ def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
     for relay in ctx.snapshot.relays.values():
         if relay.node_id == node.id and relay.run not in runs:
             since = f", for {age(relay.created, ctx.now)}" if relay.created is not None else ""
-            sheet.fact("also", bullet("look"), f"the Swarm link of {relay.user or 'another user'}{since}: {relay.name}")
+            sheet.fact(
+                "also", bullet("look"), f"the relay service of {relay.user or 'another user'}{since}: {relay.name}"
+            )
 
 
 def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus) -> None:
@@ -441,7 +443,9 @@ def login_rows(
             sheet.fact("no ssh", access_status.obstacle.reason)
             sheet.fact("fix", access_status.obstacle.fix)
         sheet.gap()
-        sheet.note("This node uses the Swarm link. Its SSH settings can be tested now, and apply once the link ends.")
+        sheet.note(
+            "This node uses the relay service. Its SSH settings can be tested now, and apply once the link ends."
+        )
         return list(sheet.lines)
     if access_status is None or target is None:
         sheet.text(("Not connected yet; ", "muted"), (ctx.hint("t"), "strong bold"), (" to connect.", "muted"))

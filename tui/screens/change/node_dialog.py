@@ -161,7 +161,7 @@ def _leave(ui: ChangeDialogUi, node: Node) -> None:
         has = "has left" if outcome.state is OutcomeState.DONE else "may have left"
         ui.start_task(_remove_when_down(ui, node, has), f"remove {node.name}")
 
-    # Leaving ends the node's Swarm link before the response arrives. The managers then tell whether it has left.
+    # Leaving ends the node's relay service before the response arrives. The managers then tell whether it has left.
     title, on = f"Make {node.name} leave the swarm", ChangeCallbacks(done=left, unknown=left)
     ui.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
 

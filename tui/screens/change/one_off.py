@@ -35,7 +35,7 @@ async def start_one_off(
     accepted = await ui.prompts.confirmed(lambda answer: PlanDialog(ui, copy.prepared, production, answer))
     on_answer()
     if accepted and not is_connected(ui.cluster.snapshot, copy.node_id):
-        # Before the service exists, so that declining the Swarm link leaves nothing to remove.
+        # Before the service exists, so that declining the relay service leaves nothing to remove.
         hint(f"connecting to {ui.cluster.snapshot.node_name(copy.node_id)}")
         accepted = await ui.prompts.reach((copy.node_id,))
     if not accepted:

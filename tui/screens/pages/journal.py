@@ -11,7 +11,7 @@ from typing import Any, Protocol
 from backends import folders
 from backends.change.cli.secrets import has_no_redactions
 from backends.change.request import Request
-from backends.change.run.journal import SWARM_LINK, Journal, JournalEntry, cluster_ids
+from backends.change.run.journal import Journal, JournalEntry, cluster_ids
 from backends.model import Key, Snapshot
 from tui.actions.changing import request_of
 from tui.actions.copy_line import cp_arguments
@@ -85,8 +85,8 @@ class JournalPage(ListPage):
         """Returns the selected entry if it is a docker command."""
         entry: JournalEntry | None = self.one_row()
         if entry is not None and not entry.is_command:
-            how = "the Swarm link is started and ended in the Nodes view"
-            self.ui.hint(f"not a docker command: {how if entry.line.startswith(SWARM_LINK) else 'a trace runs a fix'}")
+            how = "the relay service is started and ended in the Nodes view"
+            self.ui.hint(f"not a docker command: {how if entry.is_relay else 'a trace runs a fix'}")
             return None
         return entry
 
