@@ -63,7 +63,8 @@ class Composition:
         self.dock = config.dock
         self._journal = Path(folders.state(), "journal.jsonl")
         self.warn: Callable[[str], object] = _log.warning
-        """Tells the user about a problem."""
+        """Callback that reports a problem. It writes to the log until the UI starts, and shows a message from then on.
+        """
 
     @functools.cached_property
     def mappings(self) -> NodeMappings:
@@ -81,10 +82,11 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the session to start with, and whether to fall back to the demo if Docker does not respond.
+        """Returns the first cluster connection to open, and whether to fall back to the demo if Docker does not
+        respond.
 
-        Raises ``UsageError`` if a guard forbids ``--via-swarm`` for a context on the command line, and
-        ``StartError`` if the file of ``--replay`` cannot be read.
+        Raises ``UsageError`` if ``--via-swarm`` was given but the user's settings forbid it for one of the contexts on
+        the command line. Raises ``StartError`` if the file given to ``--replay`` cannot be read.
         """
         options = self._options
         if options.replay:
@@ -104,7 +106,7 @@ class Composition:
         return self._session(spec, None, named=True), options.demo_if_none
 
     def context(self, name: str) -> Session:
-        """Returns a session for a docker context; raises ``Unreachable`` if the context is invalid."""
+        """Returns a connection to the docker context ``name``; raises ``Unreachable`` if the context is invalid."""
         named = name in (self._options.context, *self._options.other_contexts)
         return self._session(resolve(None, name, os.environ, self._home), None, named=named)
 
@@ -115,7 +117,7 @@ class Composition:
         ]
 
     def demo(self, reason: str = "") -> Session:
-        """Returns a session for the simulated engine, which runs in its own thread and is accessed like a real one."""
+        """Returns a connection to the simulated Docker engine, which runs in a thread of this process."""
         from backends.engine.client import SdkEngine
         from tui.demo import WITHOUT_SSH, DemoCluster, DemoTransport
 
@@ -144,7 +146,11 @@ class Composition:
         return choose_theme(name, self._config, self._options)
 
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None, *, named: bool) -> Session:
-        """``named`` is true for an engine that the command line selects, which ``--via-swarm`` applies to."""
+        """Creates a connection to the Docker engine at ``spec``.
+
+        ``named`` is true if the engine was selected at startup rather than opened later in the UI. The ``--via-swarm``
+        option applies only to such engines.
+        """
         questions = QuestionQueue()
         try:
             cluster = self._swarm(spec, prefetch, questions, self._relay(spec, named=named))
@@ -176,7 +182,7 @@ class Composition:
             requested=named and self._options.via_swarm,
         )
         if policy.mode is ViaSwarm.ALWAYS and journal_problem(self._journal):
-            return replace(policy, mode=ViaSwarm.ASK)  # nothing goes unrecorded without a question
+            return replace(policy, mode=ViaSwarm.ASK)  # starting the relay cannot be logged, so ask first
         return policy
 
     def _swarm(
@@ -196,7 +202,7 @@ class Composition:
             mappings=self.mappings.all,
             sudo=self._config.ssh_sudo,
             connect_nodes=self._config.ssh,
-            failover=spec.scheme != "unix",  # on a manager, "this node" must stay this machine
+            failover=spec.scheme != "unix",  # a local connection never switches to another manager
             interest=_first_interest(self._options.view),
             relay=replace(relay, record=record),
         )
@@ -239,7 +245,10 @@ def _demo_routes(cluster: Cluster) -> RouteSource:
 
 
 def _demo_host_connector(cluster: Cluster) -> HostConnector:
-    """Returns access to the simulated machines that can join the demo, imported lazily to keep startup fast."""
+    """Returns an object that simulates SSH logins to the machines that the user can add to the demo swarm.
+
+    The import is lazy to keep startup fast.
+    """
     from backends.fake.joining import FakeHostConnector
 
     return FakeHostConnector(cluster)

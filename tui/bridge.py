@@ -25,21 +25,21 @@ from backends.state.feed.listening import STEADY_RATE
 from tui.render import RenderContext
 
 _log = logging.getLogger(__name__)
-#: Default seconds between two frames.
+#: Default seconds between two frames (screen updates).
 INTERVAL = 0.1
-#: Frames that a quiet screen may get back to back, since related changes do not arrive at exactly the same time.
+#: Number of frames that may be drawn back to back after an idle period, since related changes arrive a little apart.
 BURST = 3
 #: ``FLOOD`` consecutive frames with several changes or ``FLOOD_EVENTS`` events each count as a flood; frames are then
 #: ``FLOOD_SLOWDOWN`` intervals apart.
 FLOOD, FLOOD_EVENTS, FLOOD_SLOWDOWN = 10, 10, 2
 #: In a flood of more than ``STEADY_RATE`` events a second, frames are at least ``STEADY_INTERVAL`` seconds apart.
 STEADY_INTERVAL = 1 / 3
-#: Above ``STORM_RATE`` events a second, further changes of the same kinds are shown every ``STORM_INTERVAL`` seconds,
-#: and ages use the slowest tick.
+#: Above ``STORM_RATE`` events a second, further changes to the same types of object are shown every ``STORM_INTERVAL``
+#: seconds, and displayed ages are updated at the slowest rate.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
 #: Seconds to wait after a first change for related ones.
 DEBOUNCE = 0.01
-#: Seconds between clock ticks while ages change every second, and the maximum.
+#: Minimum and maximum number of seconds between updates of displayed ages, such as ``5s``.
 TICK, SLOWEST_TICK = 1.0, 5.0
 
 
@@ -80,13 +80,20 @@ class Bridge:
         self._interval = interval
         self._pending: list[Changes] = []
         self._busy_frames = 0
-        """Number of consecutive frames that contained several changes."""
+        """Measures how many recent screen updates batched many changes. From ``FLOOD`` upwards, updates are slowed
+        down.
+        """
         self._rate = self._flushed = 0.0
-        """Recent events per second, and the time of the last frame."""
+        """The recent rate of Docker events per second, and the time of the last screen update."""
         self._storm_kinds: frozenset[Kind] = frozenset()
-        """Kinds that have changed during the current event storm. Changes to other kinds are not delayed."""
+        """The types of object, such as tasks, that have changed since the event rate rose above ``STORM_RATE``.
+
+        Further changes to these types are delayed; changes to other types are not.
+        """
         self._next_allowed = 0.0
-        """Earliest time of the next frame: a token bucket of ``BURST`` frames, refilled by one per interval."""
+        """Earliest time of the next screen update. It implements a token bucket that holds ``BURST`` updates and gains
+        one per interval.
+        """
         self._next: asyncio.TimerHandle | None = None
         self._due = 0.0
         self._tick_next: asyncio.TimerHandle | None = None
@@ -94,7 +101,7 @@ class Bridge:
         self._paused = False
         self._unsubscribe: Callable[[], None] | None = None
         self.frames = 0
-        """Frames delivered since the start."""
+        """Total number of screen updates so far."""
 
     def start(self) -> None:
         """Subscribes to the cluster's changes, and triggers a first redraw of the whole screen."""

@@ -84,7 +84,7 @@ def _run(options: StartOptions) -> int:
         import gc
 
         gc.disable()
-        # Keys pass through three threads, each of which waits for the GIL and for any running collection.
+        # Reduce input latency: a key press passes through three threads, each of which waits for the GIL and the GC.
         gc.set_threshold(5000)
         sys.setswitchinterval(0.002)
         from tui.start.first_requests import send_first_requests

@@ -62,7 +62,7 @@ _CONTEXT = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.+-]*")
 _WORD = re.compile(r"[a-z][a-z0-9-]*")
 _BROKEN_SCHEME = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
 _HOP = re.compile(r"(?:[^@\s]+@)?(?:\[[^\]\s]+\]|[^:@\s\[\]-][^:@\s\[\]]*)(?::(\d{1,5}))?")
-#: With ``slow_link``: frames per second, and the bytes per second left of 64 kbit/s after SSH and TCP overhead.
+#: Limits with ``slow_link``: frames per second, and bytes per second (64 kbit/s minus SSH and TCP overhead).
 SLOW_FPS, SLOW_RATE = 2, 7000
 
 
@@ -78,7 +78,7 @@ class RecordSettings(Struct, frozen=True, kw_only=True):
     """The ``[record]`` table of the configuration file."""
 
     while_open: bool = False
-    """Whether the UI records each cluster that it has open."""
+    """Whether the UI records the history of each open cluster to disk, for later replay."""
     max_age: float = 7 * 86400.0
     max_size: int = 500_000_000
 
@@ -93,7 +93,8 @@ class Settings:
     mouse: bool = True
     readonly: bool = False
     slow_link: bool = False
-    """Limits the frame rate to ``SLOW_FPS`` and terminal output to ``SLOW_RATE``.
+    """Whether the terminal is on a slow connection. Limits redraws to ``SLOW_FPS`` per second, and output to
+    ``SLOW_RATE`` bytes per second.
 
     This is a setting because the speed of the connection to the terminal cannot be detected.
     """
@@ -107,16 +108,22 @@ class Settings:
     ssh_sudo: bool = False
     """Whether to try ``sudo -n docker`` on nodes where the SSH user has no access to the engine's socket."""
     via_swarm: ViaSwarmSetting = "ask"
-    """Whether the relay service may be started for nodes that SSH does not reach."""
+    """Whether dnet-tui may start its relay service, a temporary swarm service that gives access to nodes without SSH.
+    """
     relay_image: str = ""
-    """The image that the relay service borrows on nodes without a task."""
+    """The image for dnet-tui's relay service (for access without SSH) on nodes where no running task has an image
+    pinned by digest that it could reuse.
+    """
     tools_image: str = ""
     """The image that provides the tools for a debug shell; empty uses the node's own programs."""
     dock: bool = False
-    """Whether shells and logs open in the dock instead of at full size."""
+    """Whether shells and logs open in a panel next to the list (the dock) instead of on the full screen."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
     context_urls: Mapping[str, str] = field(default_factory=dict)
-    """The addresses of the docker contexts in ``contexts``. Their limits on the relay service hold for ``-H`` too."""
+    """The engine address of each docker context that has a safety setting in ``contexts``, by context name.
+
+    It is used to apply a context's ``via_swarm`` restriction when the user connects to the same engine with ``-H``.
+    """
     nodes: Mapping[str, NodeMapping] = field(default_factory=dict)
     """SSH settings by node hostname, ID or name pattern."""
     aliases: Mapping[str, str] = field(default_factory=dict)
@@ -128,8 +135,9 @@ class Settings:
     alarms: AlarmSettings = field(default_factory=AlarmSettings)
     record: RecordSettings = field(default_factory=RecordSettings)
     readonly_reason: str = ""
-    """Error message for an invalid setting that may be one of the ``GUARDS``, mistyped. If set, all changes are
-    refused.
+    """If not empty, read-only mode is forced and this message says why.
+
+    It is set when a configuration error may have disabled a safety setting, such as a misspelled ``readonly``.
     """
 
     def effective_readonly(self, requested: bool) -> bool | str:
@@ -157,7 +165,7 @@ class SettingsProblem(Struct, frozen=True):
     text: str
     """The message, including how to fix it."""
     guard: bool = False
-    """True if the setting may be one of the ``GUARDS``, mistyped, in which case all changes are refused."""
+    """True if the error may have disabled a safety setting, such as ``readonly``. dnet-tui then refuses all changes."""
 
     def __str__(self) -> str:
         return f"{self.where}: {self.text}"
@@ -335,7 +343,7 @@ class _SettingsReader:
     def _aliases(self, value: Any, at: _SettingPath) -> dict[str, str]:
         aliases = {}
         for name, line in _table(value, "[aliases]").items():
-            if line == "never":  # not a command, but a line that was appended to the file
+            if line == "never":  # probably via_swarm = "never", appended to the file by mistake
                 self._unknown((*at, name), line, {})
             elif not _WORD.fullmatch(name) or not isinstance(line, str) or not line.strip() or not line.isprintable():
                 self._add_fault(
@@ -378,7 +386,7 @@ class _SettingsReader:
         values = self._read(_table(value, "[alarms]"), at, {"command": self._program, **readers})
         command = values.pop("command", ())
         for name, changes in values.items():
-            setting = "notify" if "notify" in changes else "tell"  # its former name
+            setting = "notify" if "notify" in changes else "tell"  # "tell" is the old name of "notify"
             if "tell" in changes and "notify" in changes:
                 self._add_fault(
                     (*at, name, "tell"), 'Ignored: renamed to "notify", which is also set. Remove this setting.'
@@ -497,11 +505,12 @@ class _SettingsReader:
         return values
 
     def _unknown(self, at: _SettingPath, value: Any, known: Mapping[str, object]) -> None:
-        # A node's user or host may be named prod. A context's only boolean is a guard, however it is spelled.
+        # Under [nodes], the value "prod" may be a real user or host name. Under [contexts], the only boolean setting
+        # is readonly, so any unknown boolean counts as a misspelling of it.
         guard = intended_guard(at[-1], "" if at[0] == "nodes" and isinstance(value, str) else value)
         guard = guard or ("readonly" if at[0] == "contexts" and isinstance(value, bool) else "")
         if not guard and value == "never" and not nearest(at[-1], ("color", "ascii", "mouse")):
-            guard = "via_swarm"  # the only setting with this value, though users try it for the display too
+            guard = "via_swarm"  # the only setting that accepts "never"
         if len(at) > 2 and isinstance(value, dict):
             text = f'A name with a dot needs quotes: [{at[0]}."{".".join(at[1:])}"].'
         elif guard and not isinstance(value, dict | list):
@@ -511,7 +520,7 @@ class _SettingsReader:
         self._add_fault(at, text, guard)
 
     def _add_fault(self, at: _SettingPath, text: str, guard: str = "") -> None:
-        misplaced = at[-1] == "readonly" or intended_guard(at[-1], None) == "via_swarm"  # in whichever table
+        misplaced = at[-1] == "readonly" or intended_guard(at[-1], None) == "via_swarm"  # in any TOML table
         self.faults.append(_Fault(at, text, bool(guard) or misplaced))
 
     def _named(
@@ -606,7 +615,7 @@ class _SettingsReader:
         return cast(str, value)
 
     def _jump(self, value: Any, at: _SettingPath) -> str:
-        """Reads jump hosts as for ``ssh -J``; ``none`` connects directly."""
+        """Validates a list of jump hosts in the syntax of ``ssh -J``. The value ``none`` means a direct connection."""
         text = self._word(value, at) if value != "" else "none"
         for hop in text.split(","):
             match = _HOP.fullmatch(hop)
@@ -632,7 +641,7 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
         for name, given in environ.items()
         if name.upper().startswith("DNET_TUI_") and name not in known and intended_guard(name[9:], given)
     }
-    if table.get("via_swarm", "never") != "never":  # a variable must not lift the guard, or give consent
+    if table.get("via_swarm", "never") != "never":  # a variable may only forbid the relay service, not allow it
         del table["via_swarm"]
         problems.append(SettingsProblem("DNET_TUI_VIA_SWARM", 'Only "never" is accepted; see --via-swarm.', True))
     reader = _SettingsReader()

@@ -1,4 +1,7 @@
-"""The guards in the configuration: which of them apply to an engine, and whether an invalid entry is a mistyped one."""
+"""Handles the safety settings (guards) in the configuration file: ``readonly``, ``mark`` and ``via_swarm``.
+
+Finds the settings that apply to an engine, and detects invalid entries that look like a mistyped safety setting.
+"""
 
 from __future__ import annotations
 
@@ -32,12 +35,16 @@ class ContextSettings(Struct, frozen=True, kw_only=True):
     mark: Mark = ""
     readonly: bool = False
     label: str = ""
-    """Shown instead of the context's name; empty shows the name."""
+    """Text to display instead of the context's name; empty to display the name."""
     via_swarm: ViaSwarmSetting | Literal[""] = ""
-    """Empty follows the general setting, as does ``relay_image``."""
+    """Overrides the top-level ``via_swarm`` setting for this context, unless it is empty."""
     relay_image: str = ""
     production_alias: str = ""
-    """Not a setting: another docker context that has the engine's address and is marked as production."""
+    """Name of another docker context that points to the same engine and is marked as production; empty if there is
+    none.
+
+    It is computed, and cannot be set in the file.
+    """
 
 
 def is_address(name: str) -> bool:
@@ -48,9 +55,11 @@ def is_address(name: str) -> bool:
 def settings_at(
     spec: EndpointSpec, contexts: Mapping[str, ContextSettings], urls: Mapping[str, str]
 ) -> ContextSettings:
-    """Combines the ``contexts`` that apply to the engine at ``spec``.
+    """Merges all ``[contexts.NAME]`` sections that match the engine at ``spec``, by context name or by address.
 
-    ``urls`` has the addresses of the guarded docker contexts. Their limits on the relay service hold at these addresses.
+    ``urls`` maps the names of docker contexts that have a safety setting to their addresses. If such a context
+    restricts dnet-tui's relay service (``via_swarm``), the restriction also applies to other connections to that
+    address.
     """
     names = [name for name in contexts if name.casefold() == spec.context.casefold()]
     names = [spec.context] if spec.context in names else names
@@ -76,13 +85,18 @@ def settings_at(
 
 
 def guarded_contexts(contexts: Mapping[str, ContextSettings]) -> list[str]:
-    """Returns the names of the docker contexts that have a guard."""
+    """Returns the names of the docker contexts that have a safety setting: ``mark``, ``readonly``, or a ``via_swarm``
+    of ``never`` or ``ask``.
+    """
     named = ((name, one) for name, one in contexts.items() if not is_address(name))
     return [name for name, one in named if one.mark or one.readonly or one.via_swarm in ("never", "ask")]
 
 
 def misspelled_contexts(contexts: Mapping[str, ContextSettings], existing: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """Yields each guarded name that looks like a misspelling of an ``existing`` docker context, and that context."""
+    """Finds ``[contexts.NAME]`` sections whose NAME looks like a misspelling of an ``existing`` docker context.
+
+    Yields pairs such as ``("prdo", "prod")``. Only sections with a safety setting, such as ``readonly``, are checked.
+    """
     local, configured = {name.casefold(): name for name in existing}, {name.casefold() for name in contexts}
     unconfigured = [name for folded, name in local.items() if folded not in configured]
     for name in guarded_contexts(contexts):

@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from backends.model.load import Load
     from backends.recording.api import RecordedHistory
 
-#: The node of ``--demo`` that SSH does not reach.
+#: The nodes of the demo swarm that simulate being unreachable over SSH.
 WITHOUT_SSH = ("worker-3",)
 
 
 class DemoTransport(SocketLink):
-    """A link to the simulated engine, which runs in a thread of this process."""
+    """The connection to the demo's simulated Docker engine, which runs in a thread of this process."""
 
     endpoint = "the built-in demo"
 
@@ -70,7 +70,9 @@ class DemoTransport(SocketLink):
         return await self._server.simulate(lambda world: host_logs(world, node_id))
 
     def open_recording(self) -> RecordedHistory | None:
-        """Returns the recording of the demo's night, if its scene has one."""
+        """Returns a simulated recording of the night before the demo started, or ``None`` if the scenario has no such
+        history.
+        """
         from backends.fake.past.recording import DemoRecording
 
         started = self._server.server.scene.night_ended if self._server is not None else None
@@ -98,12 +100,17 @@ class DemoNode(SocketLink):
     async def open(self) -> None:
         """Starts the node's simulated engine on first use."""
         if self._refuses():
-            raise AuthRefused("There is no SSH key for it (simulated).")
+            raise AuthRefused("There is no SSH key for this node (simulated).")
         self.socket_path = await self._demo.engine_of(self._node)
 
 
 class DemoNodes:
-    """Implements ``Nodes`` and ``SwarmLink`` for a demo in which SSH does not reach the nodes named ``without_ssh``."""
+    """Simulates host access to the demo's nodes, for shells and commands.
+
+    SSH fails for the nodes named in ``without_ssh``. They become reachable when the user starts the simulated relay
+    service, the temporary swarm service that dnet-tui uses instead of SSH. Implements the ``Nodes`` and ``SwarmLink``
+    protocols.
+    """
 
     local, remote, automatic = True, False, False
     relay_image = ""
@@ -124,7 +131,7 @@ class DemoNodes:
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
         if node_id in self.served:
-            relay = RelayStatus("up", Route.HOST, "none: the link is simulated")
+            relay = RelayStatus("up", Route.HOST, "none: the relay is simulated")
             return NodeAccessStatus(access_method="swarm", obstacle=self._OBSTACLE, relay=relay)
         return NodeAccessStatus(obstacle=self._OBSTACLE) if self.refuses(node_id) else None
 
@@ -161,7 +168,9 @@ class DemoNodes:
         return NodeAccessStatus(problem=Unreachable("The demo makes no SSH connections."))
 
     def _login(self, node_id: str, request: ExecRequest) -> ExecRequest:
-        """Returns the exec that simulates a login: as root over the relay service, and as a user over SSH."""
+        """Rewrites ``request`` to simulate a login shell on a node: as ``ops`` over SSH, or as root through the relay
+        service.
+        """
         script = ("-c", " ".join(request.command)) if request.command else ()
         request = replace(request, command=("bash", *script))
         return request if node_id in self.served else replace(request, user="ops", workdir="/home/ops")
@@ -186,7 +195,7 @@ class DemoNodes:
         return Completed(result.code, result.stdout, result.stderr, result.skipped)
 
     async def connect(self, node_id: str, host: str, port: int) -> NoReturn:
-        raise Unreachable("The demo's nodes make no TCP connections.")
+        raise Unreachable("The demo's simulated nodes cannot open TCP connections.")
 
 
 class DemoCluster(EngineCluster):
@@ -205,9 +214,10 @@ class DemoCluster(EngineCluster):
         readonly: bool = False,
         **options: Any,
     ) -> None:
-        """The nodes named in ``without_ssh`` are connected only after the user has started the simulated relay service.
+        """``without_ssh`` names the nodes on which SSH fails, until the user starts the simulated relay service to
+        reach them.
 
-        If it is ``None``, only the engines are simulated, and no logins.
+        If ``without_ssh`` is ``None``, only the nodes' Docker engines are simulated, and host access is unavailable.
         """
         super().__init__(engine_for(demo), **options)
         self._nodes = DemoNodes(self, without_ssh, readonly=readonly) if without_ssh is not None else None
@@ -260,7 +270,7 @@ class DemoCluster(EngineCluster):
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
         self._raise_if_down(node_id)
         if self._refuses(node_id):
-            raise Unreachable("There is no SSH key for it (simulated).")
+            raise Unreachable("There is no SSH key for this node (simulated).")
         return self.transport.program(node_id, command)
 
     def history(self, name: str) -> Sequence[Load]:

@@ -20,7 +20,7 @@ class Location:
     scope: tuple[Key, ...] = ()
     filter: str = ""
     sort: str = ""
-    """A column id; empty means the view's default order."""
+    """ID of the column to sort by; empty for the view's default order."""
     reverse: bool = False
     faults: bool = False
     """Whether to show only rows with problems."""
@@ -28,10 +28,14 @@ class Location:
     argument: str = ""
     """An additional page-specific argument, such as the driver name for the ``drivers`` page."""
     others: tuple[Key, ...] = ()
-    """Objects that the page shows in addition to the last key of ``scope``."""
+    """Further objects to show on the same page as the last object in ``scope``, as when the logs of several services
+    are merged.
+    """
     replicas: frozenset[str] = frozenset()
-    """The replicas to show in a log; empty for all."""
+    """On a service's log page, the replicas whose lines are shown; empty for all."""
     only_hits: bool = False
     """Whether a log shows only the lines that match its search."""
     since: tuple[str, float | None, int | None] | None = None
-    """The log range chosen by the user, if any: (label, seconds, lines)."""
+    """How far back a log page goes, as (label, number of seconds, number of lines); ``None`` if the user has not
+    chosen.
+    """

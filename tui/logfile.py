@@ -35,7 +35,7 @@ class LogFile(RotatingFileHandler):
         super().emit(record)
 
     def format(self, record: logging.LogRecord) -> str:
-        """Formats a record, its traceback included, without secrets."""
+        """Formats a log record, and redacts secrets in its message and traceback."""
         return redacted_text(super().format(record))
 
     def handleError(self, record: logging.LogRecord) -> None:

@@ -17,7 +17,7 @@ VERSION = "0.16.1"
 PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
 
 
-#: (option, short, value name or empty, help); an empty help hides it.
+#: (long name, short name, value name or empty, help). An option with empty help is not listed by ``--help``.
 Option = tuple[str, str, str, str]
 
 
@@ -33,19 +33,19 @@ OPTIONS: tuple[Option, ...] = (
     ("--demo-if-none", "", "", "if no engine responds, show the error and start the demo"),
     ("--scene", "", "NAME", ""),
     ("--view", "-v", "NAME", "view to start in: " + ", ".join(tabs.names())),
-    ("--at", "", "TIME", "start in a replay of the recording, at a time such as 'yesterday 03:12'"),
+    ("--at", "", "TIME", "show the cluster as it was at a recorded time, such as 'yesterday 03:12'"),
     ("--replay", "", "FILE", "replay a file from `dnet-tui snapshot`; needs no engine"),
     ("--readonly", "", "", "refuse every change"),
     (
         "--via-swarm",
         "",
         "",
-        "reach nodes without SSH through the Swarm: starts a temporary service with root rights on them",
+        "if SSH cannot reach a node, connect through a temporary swarm service that has root access to it",
     ),
     ("--theme", "", "NAME", "auto, dark, light or ansi (16 colours of the terminal)"),
     ("--ascii", "", "", "draw with ASCII only"),
     ("--no-color", "", "", "no colours, as with NO_COLOR set"),
-    ("--log-file", "", "PATH", "log file; defaults to one in the state directory"),
+    ("--log-file", "", "PATH", "log file; defaults to dnet-tui.log in the state directory"),
     ("--debug", "", "", "also log API requests and screen redraws, with timings"),
     ("--help", "-h", "", "show this help"),
     ("--version", "-V", "", "show the version"),
@@ -60,7 +60,7 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("exec", "run a command in a container, task or service; --all runs it on every replica"),
     ("run", "run a command in a temporary copy of a service, which gets no traffic"),
     ("ps", "list the containers of all reachable nodes"),
-    ("nodes", "list nodes, and how each is reached"),
+    ("nodes", "list nodes, and how dnet-tui connects to each"),
     ("services", "list services with their state"),
     ("tasks", "list tasks with their errors"),
     ("networks", "list swarm and node-local networks"),
@@ -80,7 +80,7 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("firewall", "print the firewall rules that each node needs, for ufw, firewalld, nft or iptables"),
     ("events", "print the events of all nodes; --follow streams new ones"),
     ("record", "record the cluster's state, events and metrics until stopped, for replay"),
-    ("snapshot", "write a period of the recording to a redacted file, for dnet-tui --replay"),
+    ("snapshot", "export part of the recorded history to a redacted file, for dnet-tui --replay"),
     ("timeline", "print what happened in the last hours: outages, crashes and deploys, with their causes"),
     ("plan", "show the effect and API requests of a docker command without running it"),
     ("do", "run a docker command that changes something, and wait until it has converged"),
@@ -101,7 +101,7 @@ COMMANDS: tuple[tuple[str, str], ...] = (
 )
 
 
-#: The subcommands that change a whole stack. Each is a ``Verb`` in ``backends.change.deploy``, which has its flags.
+#: The subcommands that change a whole stack. Their flags are declared in ``backends.change.deploy``.
 STACK_COMMANDS = ("deploy", "rollback", "stop", "start", "restart", "update-images")
 
 

@@ -52,18 +52,24 @@ class RenderContext:
     joining: tuple[str, ...] = ()
     """Hosts that are still joining the swarm."""
     pending_confirmations: tuple[str, ...] = ()
-    """Titles of the deferred confirmation prompts that are waiting for the user to open them."""
+    """Titles of the confirmation dialogs that are queued until the user opens them."""
     traffic: Callable[[bool], Traffic | None] = lambda _: None
-    """Returns the latest traffic sample by service, or by task if passed true; ``None`` if there is none yet."""
+    """Returns the latest observed network connections, grouped by service, or by task if the argument is true.
+
+    Returns ``None`` if none have been collected yet.
+    """
     last_logs: Mapping[str, LastLogLines] = field(default_factory=dict)
     """The last log lines fetched so far for failed tasks, by task ID."""
     drift: Mapping[str, StackDrift] = field(default_factory=dict)
-    """The revisions and drift of the stacks that have been read so far, by name."""
+    """By stack name: the stack's saved revisions, and how the running stack differs from what was deployed.
+
+    Contains only the stacks for which this has been loaded so far.
+    """
     commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
     """Maps an object's key to the Docker command that recreates it, without secrets, and a note on omitted settings."""
 
     replay: bool = False
-    """Whether the snapshot comes from a recording, so that data which it lacks will never arrive."""
+    """Whether a recorded past state is shown. Missing data will then never load, so it must not be shown as loading."""
 
     def hint(self, key: str) -> str:
         """Returns the key to show in a key hint: the default ``key``, or the key that the user has bound instead."""

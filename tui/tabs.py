@@ -18,7 +18,7 @@ TABS: tuple[tuple[str, str, str, str], ...] = (
     ("events", "9", "Events", "Ev"),
 )
 
-#: (id, title) of the views behind ``0``; pressing it again goes to the next.
+#: (id, title) of the views that the ``0`` key cycles through.
 MORE: tuple[tuple[str, str], ...] = (
     ("volumes", "Volumes"),
     ("images", "Images"),

@@ -33,6 +33,11 @@ ALARMS: tuple[ActionSpec, ...] = (
     ),
     page_key("alarm.mute-all", "mute all", "Mutes all open alarms until they resolve.", "M", views=_VIEW, footer=3),
     page_key(
-        "alarm.try", "test", "Sends a test alarm through every channel that your rules use.", "t", views=_VIEW, footer=4
+        "alarm.try",
+        "test",
+        "Sends a test alarm to every notification channel that your rules use.",
+        "t",
+        views=_VIEW,
+        footer=4,
     ),
 )

@@ -24,7 +24,7 @@ ARRANGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="list.faults",
         title="faults only",
-        help="Shows only faults, or all rows.",
+        help="Shows only the rows with problems, or all rows again.",
         keys=("f2",),
         views=LIST_IDS - {"topology"},
         verb="faults",

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from backends.change.pruning import Prune
     from backends.change.request import Request
 
-#: Kinds that ``:rm`` searches for a name, in order.
+#: The types of object among which ``:rm NAME`` looks up the name, in order.
 _REMOVABLE = (
     *(Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER, Kind.STACK),
     *(Kind.CONFIG, Kind.SECRET, Kind.VOLUME, Kind.IMAGE),
@@ -59,7 +59,7 @@ class LinePreview(Struct, frozen=True):
     end: int = -1
 
 
-#: For ``docker service`` and ``docker node`` commands, the kind that must be loaded before a preview is possible.
+#: For ``docker service`` and ``docker node`` commands, the type of object that must be loaded before a preview.
 _REQUIRED_KIND: Mapping[str, Kind] = {"service": Kind.SERVICE, "node": Kind.NODE}
 _NEEDS_ENGINE = "No preview yet: dnet-tui will query the engine first."
 
@@ -90,7 +90,7 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
             return LinePreview(_NEEDS_ENGINE)
         predictable = _can_predict(request, snapshot)
     elif request.node and (node := find_node(snapshot, request.node)) and node.id in unreached_nodes(snapshot):
-        # The node's objects are unknown, and those of other nodes say nothing about them.
+        # That node's containers, images and volumes are unknown, so do not preview against those of other nodes.
         listed = {kind: at for kind, at in snapshot.listed.items() if kind not in NODE_LOCAL}
         snapshot, predictable = replace(seen_from(snapshot, node.id), listed=listed, containers={}), False
     result = preview(request, snapshot, env=environment)
@@ -107,7 +107,7 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
 
 
 def may_be_elsewhere(request: Request, error: FlagError | Diagnostic, snapshot: Snapshot) -> bool:
-    """Returns whether ``error`` is about an object that a node which is not connected may have."""
+    """Returns whether a "not found" error may be wrong, because the object could be on a node that is not connected."""
     from backends.change.request import RequestSequence
     from backends.change.verbs import verb_of
 
@@ -289,7 +289,10 @@ def _plan(context: ActionContext) -> None:
 
 
 def _service(name: str, title: str, help: str, key: str, lines: LineBuilder, **fields: Any) -> ActionSpec:
-    """Defines an action that changes services, by key or at the ``:`` prompt. ``fields`` override the defaults."""
+    """Defines an action that changes services, such as ``scale``.
+
+    The user runs it by pressing ``key`` or by typing ``:NAME``. ``fields`` override the default ``ActionSpec`` fields.
+    """
     action = ActionSpec(
         id=f"service.{name}",
         title=title,

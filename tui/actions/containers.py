@@ -21,7 +21,7 @@ from tui.locations import Location
 
 _CONTAINER = frozenset({Kind.CONTAINER})
 _CONTAINERS = frozenset({"containers", "top"})
-#: Kinds whose rows ``ctrl+d`` removes with one docker command.
+#: The types of object that ``ctrl+d`` removes with a plain docker command, without a special dialog.
 _REMOVABLE = (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET, Kind.STACK)
 
 
@@ -35,7 +35,7 @@ def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
         key: Key | str = find(context.snapshot, word, (Kind.CONTAINER, Kind.TASK))
         if isinstance(key, Key) and key.kind is Kind.TASK:
             if node_of(context.snapshot, key) in unreached_nodes(context.snapshot):
-                raise ValueError(MaybeElsewhere.of(f"The container of {word} is not listed."))
+                raise ValueError(MaybeElsewhere.of(f"The container of {word} was not found."))
             container = container_for(context.snapshot, key)
             key = container if isinstance(container, str) else container.key
         if isinstance(key, str):
@@ -78,7 +78,8 @@ def _top_preview(context: ActionContext) -> str:
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
     """Returns a function that builds a command such as ``docker stop`` for the selected containers.
 
-    ``other`` makes it a toggle: that verb replaces ``verb`` if none of the containers is in one of ``states``.
+    If the subcommand ``other`` is given, it is used instead of ``verb`` when no container is in one of ``states``. For
+    example, ``stop`` becomes ``start`` if no container is running.
     """
 
     def lines(context: ActionContext) -> ChangeLines:
@@ -104,7 +105,7 @@ def _spec(
         keys=(key,) if key else (),
         kinds=_CONTAINER,
         multi_target=True,
-        views=_CONTAINERS if key != "p" else frozenset({"containers"}),  # p is a task's previous log in Top
+        views=_CONTAINERS if key != "p" else frozenset({"containers"}),  # in Top, p opens the previous logs
         verb=verb,
         arguments="[CONTAINER]",
         footer=footer,

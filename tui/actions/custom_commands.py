@@ -39,7 +39,7 @@ class CustomCommand:
     title: str = ""
     key: str = ""
     where: tuple[str, ...] = ("containers",)
-    """IDs of the lists in which the command is available."""
+    """IDs of the list views in which the command is available, such as ``containers``."""
     ask: bool = False
     changes: bool = True
     """True if the command may make changes, and is therefore refused in a read-only session."""

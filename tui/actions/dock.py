@@ -1,4 +1,7 @@
-"""The keys of the dock, of a shell's scrollback, and of the list of sessions."""
+"""Key bindings for the dock, the panel next to the list that holds shells and logs in tabs.
+
+Also has the key bindings for a shell's scrollback and for the list of open shells.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,8 @@ from tui.actions.keys.modes import PREFIX, mode_action
 from tui.actions.spec import ActionSpec
 from tui.actions.views import DOCKABLE_IDS, LIST_IDS
 
-#: A key that closes a tab or leads to a list is not a small letter, in case the user goes on typing for a shell.
+#: Builds a dock command, whose key is pressed after the prefix key. Commands that close a tab or open a list use
+#: capital letters, so that text meant for a shell does not trigger them by accident.
 _menu = partial(mode_action, "dock", low_priority=True)
 
 DOCK: tuple[ActionSpec, ...] = (
@@ -17,8 +21,9 @@ DOCK: tuple[ActionSpec, ...] = (
         id=PREFIX,
         title="dock",
         help=(
-            "Goes from the list to the dock, from there to the dock's keys, and back to the list. It is the only key "
-            "that a shell does not receive, and must be a control key."
+            "Moves the focus from the list to the dock (shell and log panes). In the dock, it is the prefix key for "
+            "dock commands, as in tmux; press it twice to return to the list. It is the only key that is not sent to "
+            "a shell, and must be a ctrl key."
         ),
         keys=("ctrl+right_square_bracket",),
         low_priority=True,
@@ -28,10 +33,10 @@ DOCK: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="dock.add",
-        title="to dock",
+        title="open in dock",
         help=(
-            "Moves the log, events, capture or rollout on screen to the dock. On other lists, opens a log there that "
-            "follows the cursor."
+            "Moves the current log, events, capture or rollout view to the dock (shell and log panes). In other "
+            "lists, opens a pane that shows the log of whichever row is selected."
         ),
         keys=("underscore",),
         low_priority=True,
@@ -41,36 +46,47 @@ DOCK: tuple[ActionSpec, ...] = (
     ),
     _menu("previous", "previous tab", "Shows the previous tab.", "left", "shift+tab", shared="tab", footer=1),
     _menu("next", "next tab", "Shows the next tab.", "right", "tab", shared="tab", footer=1),
-    *(_menu(f"tab-{n}", f"tab {n}", f"Goes into tab {n}.", str(n), shared="go into that tab") for n in range(1, 10)),
-    _menu("enter", "back in", "Goes into the current tab.", "enter", footer=2),
-    _menu("leave", "list", "Goes to the list.", "escape"),
-    _menu("zoom", "zoom", "Shows the pane on the full screen, or beside the list again.", "f", "z", footer=3),
+    *(_menu(f"tab-{n}", f"tab {n}", f"Focuses tab {n}.", str(n), shared="go to that tab") for n in range(1, 10)),
+    _menu("enter", "focus", "Moves the focus into the current tab.", "enter", footer=2),
+    _menu("leave", "list", "Moves the focus back to the list.", "escape"),
+    _menu("zoom", "zoom", "Expands the pane to the full screen, or restores its size.", "f", "z", footer=3),
     _menu("close", "close", "Closes the tab. Asks first if its shell is running.", "W", footer=4),
     _menu(
         "shell",
         "new shell",
-        "Opens another shell in the same place. If the shell has ended, opens one in the task that replaced its task.",
+        "Opens another shell in the same container or node. If the task was replaced, opens it in the new task.",
         "x",
         changes=True,
         footer=5,
     ),
-    _menu("pin", "pin", "Makes the log follow the cursor of the list, or pins it.", "p", footer=5),
+    _menu(
+        "pin",
+        "pin",
+        "Pins the log to its current object, or makes it follow the row selected in the list.",
+        "p",
+        footer=5,
+    ),
     _menu("scroll", "scrollback", "Scrolls back in the shell's output, to search or copy.", "pageup", "up", footer=6),
     _menu("find", "find", "Searches the tab.", "slash"),
-    _menu("terminal", "real terminal", "Hands the real terminal to the shell.", "t"),
+    _menu(
+        "terminal",
+        "direct terminal",
+        "Attaches the shell directly to your terminal, bypassing dnet-tui's emulator.",
+        "t",
+    ),
     _menu("literal", "send prefix", "Sends the prefix key itself to the shell.", "right_square_bracket"),
     _menu("grow", "larger", "Makes the dock larger.", "plus", "equals_sign"),
     _menu("shrink", "smaller", "Makes the dock smaller.", "minus"),
     _menu("position", "below or beside", "Puts the dock beside the list, or below it.", "v"),
     _menu("split", "one or two panes", "Shows one pane, or two if there is room.", "s"),
-    _menu("hide", "hide", "Reduces the dock to its tabs, and goes to the list.", "underscore"),
+    _menu("hide", "hide", "Collapses the dock to its tab bar, and moves the focus to the list.", "underscore"),
     _menu("events", "events", "Opens the events in the dock.", "E"),
-    _menu("sessions", "sessions", "Lists the shells of all clusters.", "L"),
+    _menu("sessions", "sessions", "Lists the open shells of all clusters.", "L"),
     page_key("terminal.select", "select", "Starts or ends a selection of lines; c copies it.", "space", "v", footer=1),
     program_command(
         id="sessions.list",
         title="sessions",
-        help="Lists the shells in the docks of all clusters.",
+        help="Lists the open shells of all clusters.",
         verb="sessions",
         aliases=("shells",),
         low_priority=True,

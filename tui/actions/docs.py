@@ -35,7 +35,7 @@ _OWN = """## Text input and secrets
 
 On the pages below, the page's own keys take precedence over the global keys. You cannot bind a printable character
 where it would be typed as text, or bind one key to two actions in the same place. `^q`, `^p` and `F9` work everywhere
-but in a shell. The keys of the dock follow its prefix, `^]`.
+but in a shell. To use a key of the dock, press its prefix key, `^]`, first.
 These editing keys work in any text field, unless the page uses them for something else: `←` `→` `home` `end` `^a` `^u`
 `^k` `^w`.
 """

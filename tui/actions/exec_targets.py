@@ -12,7 +12,7 @@ from backends.state.wording import listing
 from tui.details.container import container_name
 from tui.details.objects import is_connected, name_of
 
-#: Kinds that have containers.
+#: The types of object that are or have containers.
 EXEC_KINDS = frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE})
 #: Healthy containers first; the empty string means no health check.
 _HEALTH_ORDER = ("healthy", "", "starting", "unhealthy")
@@ -22,7 +22,7 @@ class ExecTarget(Struct, frozen=True):
     """Container that a shell can be opened in."""
 
     key: Key
-    """Key of the container, or of its task if the container is not listed yet."""
+    """Identifies the container, or its task if the node's containers have not been loaded yet."""
     name: str
     """Short display name, such as ``web.2``."""
     node_id: str = ""
@@ -107,7 +107,7 @@ def unreachable_reason(snapshot: Snapshot, node_id: str, can_connect: bool) -> s
         return ""
     node = snapshot.nodes.get(node_id)
     if link.state is not LinkState.STALE and node is not None and node.state != "down":
-        return ""  # the user is asked how to reach it
+        return ""  # a dialog will ask the user how to connect to the node
     problem = link.problem.removesuffix(".") or "it does not respond"
     return f"{name}, which is unreachable: {problem}"
 
@@ -171,7 +171,7 @@ def _of_service(snapshot: Snapshot, key: Key, name: str, can_connect: bool) -> t
         where = listing(sorted(snapshot.node_name(node_id) for node_id in unreachable))
         return f"{name} runs on {where}, which are unreachable from here"
     if service.running and tasks_unlisted(snapshot, key):
-        return f"the tasks of {name} are not listed yet; select it in Services and try again"
+        return f"the tasks of {name} are not loaded yet; select it in Services and try again"
     if service.running:
         return f"{name} has no replica on a reachable node"
     return f"no replica of {name} is running"

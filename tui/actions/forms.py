@@ -59,9 +59,7 @@ FORM_ACTIONS: tuple[ActionSpec, ...] = (
         low_priority=True,
         when=always,
     ),
-    opens_form(
-        "service.new", "service-create", "Creates a service, checked against the cluster while you type.", footer=3
-    ),
+    opens_form("service.new", "service-create", "Creates a service; validates the form as you type.", footer=3),
     opens_form("service.edit", "service-edit", "Edits the service; first shows what will restart.", footer=6),
     opens_form("service.duplicate", "service-duplicate", "Creates a service from the settings of this one."),
     *_data_forms("config"),

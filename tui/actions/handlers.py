@@ -73,9 +73,10 @@ class ChangeHandler(Struct, frozen=True):
 
 
 class GoToFound(Struct, frozen=True):
-    """Action handler that opens the location that ``locate`` finds for the selected object.
+    """Action handler that navigates to a page related to the selected object, such as the node of a task.
 
-    If there is none, ``locate`` returns the reason. Pass ``applies`` as the action's ``when``.
+    ``locate`` returns that page's ``Location``, or a message if there is no such page. Use the ``applies`` method as
+    the action's ``when`` condition, so that the action is disabled in that case.
     """
 
     locate: Callable[[ActionContext, Key], Location | str]
@@ -95,7 +96,10 @@ class GoToFound(Struct, frozen=True):
 def with_arguments(
     parse: Callable[[ActionContext], _Parsed], run: Callable[[ActionContext, _Parsed], None]
 ) -> Callable[[ActionContext], None]:
-    """Returns an action handler that passes the result of ``parse`` to ``run``, or shows its ``ValueError``."""
+    """Returns an action handler that calls ``parse`` on the typed arguments, and then ``run`` with the result.
+
+    If ``parse`` raises ``ValueError``, the handler shows the error to the user instead.
+    """
 
     def handler(context: ActionContext) -> None:
         try:
@@ -122,7 +126,7 @@ def page_action(id: str, title: str, help: str, *keys: str, call: str = "", **fi
     return ActionSpec(id=id, title=title, help=help, keys=keys, group="Page", run=run, **fields)
 
 
-#: A ``page_action`` that gives up its key to the user's own bindings. Use it for new actions.
+#: Like ``page_action``, but the default key is unbound if the user binds it to another action. Use it for new actions.
 page_key = partial(page_action, low_priority=True)
 
 

@@ -91,7 +91,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ),
     _follow(
         id="logs.stack",
-        help="Follows the merged logs of all its services or containers.",
+        help="Follows the merged logs of all services of the stack, or all containers of the Compose project.",
         kinds=frozenset({Kind.STACK, Kind.PROJECT}),
         views=LIST_IDS | {"describe"},
         low_priority=True,
@@ -205,7 +205,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     page_key(
         "logs.sources",
         "replicas",
-        "Lists the replicas with their nodes; only the marked ones are shown.",
+        "Lists the replicas with their nodes; mark the ones whose logs you want to see.",
         "O",
         footer=5,
     ),
@@ -213,7 +213,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     page_action("logs.mark", "mark", "Inserts a separator after the newest log line.", "m"),
     page_action("logs.clear", "clear", "Clears the screen; new lines still appear.", "C"),
     page_action("all.again", "run again", "Runs the command again on all targets.", "r", footer=1),
-    page_action("all.edit", "edit command", "Puts the command into the command line.", "e", footer=2),
+    page_action("all.edit", "edit command", "Opens the command in the command line for editing.", "e", footer=2),
     page_action("all.differing", "only differences", "Shows only lines that differ, or all.", "F", footer=3),
     page_action("yaml.json", "as json", "Switches between YAML and JSON.", "J", call="toggle-json", footer=2),
     page_key(

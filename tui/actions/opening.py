@@ -142,7 +142,7 @@ def _owner_location(context: ActionContext, key: Key) -> Location | str:
 
 
 def in_its_list(snapshot: Snapshot, key: Key) -> Location:
-    """Returns the list for an object's kind, with the object selected."""
+    """Returns the ``Location`` of the list that contains an object, such as Nodes, with that object selected."""
     task = snapshot.tasks.get(key.id)
     scope = (Key(Kind.SERVICE, task.service_id),) if task is not None else ()
     return Location(f"{key.kind.value}s", scope, cursor=key)
@@ -166,9 +166,11 @@ def _owner(title: str, help: str, *kinds: Kind) -> ActionSpec:
 
 
 OWNERS: tuple[ActionSpec, ...] = (
-    _owner("node", "Goes to the node it is on.", Kind.TASK, Kind.VOLUME, Kind.IMAGE),
+    _owner("node", "Goes to the node that the object is on.", Kind.TASK, Kind.VOLUME, Kind.IMAGE),
     _owner("task", "Goes to the container's task.", Kind.CONTAINER),
-    _owner("stack", "Goes to the stack it belongs to.", Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET),
+    _owner(
+        "stack", "Goes to the stack that the object belongs to.", Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET
+    ),
 )
 
 
@@ -209,7 +211,7 @@ def _lacks_replicas(context: ActionContext) -> Applies:
     desired = desired_tasks(service, context.snapshot.nodes, listed_tasks(service, context.snapshot))
     if service.has_counts and service.running >= desired and not failed:
         if not desired:
-            # A global service that no node can run is a finding, and why explains it.
+            # A global service that no node can run is a problem, which the "why" page explains.
             return service.mode is Mode.GLOBAL or f"{service.name} is scaled to 0"
         return f"{service.name} has all replicas, {desired} of {desired}; use :trace for connectivity problems"
     return True
@@ -265,7 +267,7 @@ WHY: tuple[ActionSpec, ...] = (
 TREE = ActionSpec(
     id="tree",
     title="tree",
-    help="Shows its resources as a tree: tasks, networks, configs, secrets and volumes.",
+    help="Shows the object's resources as a tree: tasks, networks, configs, secrets and volumes.",
     keys=("b",),
     low_priority=True,
     kinds=frozenset({Kind.STACK, Kind.SERVICE, Kind.NODE}),

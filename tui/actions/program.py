@@ -41,7 +41,7 @@ PROGRAM: tuple[ActionSpec, ...] = (
     program_command(
         id="context",
         title="open context",
-        help="Opens a docker context beside the open clusters, or switches to it; without a name, lists the contexts.",
+        help="Switches to a docker context, keeping the other clusters open; without a name, lists the contexts.",
         verb="ctx",
         aliases=("context", "contexts"),
         arguments="[NAME]",

@@ -38,7 +38,7 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
     if isinstance(targets, str):
         return targets
     listed = (snapshot.containers.get(target.key.id) for target in targets)
-    return next((c for c in listed if c is not None), f"the container of {targets[0].name} is not listed yet")
+    return next((c for c in listed if c is not None), f"the container of {targets[0].name} is not loaded yet")
 
 
 def _node_shell_error(context: ActionContext, node_id: str) -> str:
@@ -75,7 +75,7 @@ def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
 
 def _can_open_shell(context: ActionContext) -> Applies:
     result = can_exec(context)
-    return f"{result}; :run-copy starts a copy" if str(result).startswith("no replica of") else result
+    return f"{result}; :run-copy starts a temporary one" if str(result).startswith("no replica of") else result
 
 
 def replicas_pending(context: ActionContext, key: Key) -> bool:
@@ -89,7 +89,7 @@ def exec_in(context: ActionContext, key: Key, request: ExecRequest, *, choose: b
     """
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
     if replicas_pending(context, key):
-        context.ui.run_shell(key, request)  # it waits for the replicas, and asks only if there are several
+        context.ui.run_shell(key, request)  # loads the replicas first, and asks only if there are several
     elif isinstance(targets, str):
         context.ui.show_message(f"{targets}.", bad=True)
     elif choose and len(targets) > 1:
@@ -194,7 +194,10 @@ def _exec(context: ActionContext) -> None:
 
 
 def copy_target(snapshot: Snapshot, name: str, selected: Sequence[Key]) -> Key | str:
-    """Returns the service called ``name``, or the selected one if that is empty; otherwise an error message."""
+    """Returns the service for ``:run-copy`` to start a temporary copy of, or an error message.
+
+    This is the service called ``name`` or, if ``name`` is empty, the selected service.
+    """
     if name:
         return find(snapshot, name, (Kind.SERVICE,))
     if len(selected) == 1 and selected[0].kind is Kind.SERVICE:
@@ -204,7 +207,7 @@ def copy_target(snapshot: Snapshot, name: str, selected: Sequence[Key]) -> Key |
 
 def _run_copy(context: ActionContext) -> None:
     line = parse_exec(tuple(context.arguments))
-    assert isinstance(line, ExecLine)  # the ``:`` line has checked the arguments and looked up the name
+    assert isinstance(line, ExecLine)  # the ``:`` prompt has already validated the arguments and the name
     context.ui.run_shell(context.targets[0], line.request, one_off=True)
 
 
@@ -266,7 +269,7 @@ SHELL: tuple[ActionSpec, ...] = (
     _login(
         id="shell.node",
         title="shell on node",
-        help="Opens a login shell on the node: over SSH, or as root over the relay service.",
+        help="Opens a login shell on the node: over SSH, or as root through dnet-tui's relay service.",
         keys=("s", "x"),
         kinds=frozenset({Kind.NODE}),
         views=LIST_IDS | {"describe", "reach"},

@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 
 
 class Ui(Protocol):
-    """The methods of a cluster's workspace that action handlers may call."""
+    """The interface through which action handlers use the UI of one open cluster: navigation, messages, dialogs and
+    shells.
+    """
 
     @property
     def cluster(self) -> Cluster: ...
@@ -28,10 +30,13 @@ class Ui(Protocol):
 
     @property
     def is_replay(self) -> bool:
-        """Whether the cluster is a recording, shown at a past time."""
+        """Whether the UI shows a recorded past state of the cluster instead of the live one."""
 
     def resolve_time(self, text: str) -> float | None:
-        """Parses the argument of ``:at``; ``None`` means the live cluster. Raises ``ValueError``."""
+        """Parses a time to replay, such as ``03:12`` or ``10m``, into seconds since the epoch.
+
+        Returns ``None`` if the text asks for the live cluster, as ``now`` does. Raises ``ValueError`` on bad input.
+        """
 
     @property
     def location(self) -> Location: ...
@@ -62,10 +67,10 @@ class Ui(Protocol):
         """
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
-        """Opens a shell or runs a command in a container or on a node, on the real terminal or in the dock.
+        """Opens a shell or runs a command in a container or on a node, either on the full screen or in a pane.
 
-        For a service, it first loads the replicas, and lets the user choose if there are several. With
-        ``one_off``, the command runs in a temporary copy of the service instead.
+        For a service, it first loads the replicas, and lets the user choose if there are several. With ``one_off``, the
+        command runs in a temporary copy of the service instead.
         """
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
@@ -94,7 +99,8 @@ class Ui(Protocol):
         """Focuses the filter of the current list."""
 
     def call(self, name: str, *arguments: str) -> None:
-        """Calls the handler ``name``, such as ``quit``, of the workspace or of the open dialog or page.
+        """Calls the handler ``name``, such as ``quit``, on the open dialog, the current page or the cluster's main
+        view.
 
         Raises ``LookupError`` if ``name`` is unknown.
         """
@@ -127,10 +133,10 @@ class ChangeLines(Struct, frozen=True):
 
     lines: tuple[str, ...]
     targets: tuple[Key, ...] = ()
-    """The rows that the commands were built for; empty if a name was typed."""
+    """The selected objects that the commands act on; empty if the user typed a name instead of selecting rows."""
 
 
-#: Builds docker commands from the verb's arguments or the selected rows. Raises ``ValueError`` on bad input.
+#: Builds docker commands from the typed arguments or the selected rows. Raises ``ValueError`` on bad input.
 LineBuilder = Callable[[ActionContext], ChangeLines]
 #: ``True``, or the reason why an action is unavailable (help shows it next to the dimmed action).
 Applies = bool | str
@@ -169,7 +175,7 @@ class ActionSpec:
     verb: str = ""
     """The ``:`` command that runs the action, such as ``scale``; empty if there is none."""
     aliases: tuple[str, ...] = ()
-    """Other names for ``verb``."""
+    """Alternative names for the ``:`` command."""
     arguments: str = ""
     """Syntax of the ``:`` command's arguments, such as ``SERVICE=N``, for completion and help."""
     footer: int = 0
@@ -186,10 +192,10 @@ class ActionSpec:
     shared: str = ""
     """Label of a footer hint shared with other actions, such as ``choose`` for both the up and the down key."""
     low_priority: bool = False
-    """Whether the action gives up its default key when the user binds that key to another action, and its
-    verb when a custom command has that name.
+    """Whether the user's configuration takes precedence over this action, instead of causing a conflict error.
 
-    Set on actions added after the first release, so that existing configurations stay valid.
+    The action loses its default key if the user binds that key to another action, and its ``:`` command if a custom
+    command has the same name. Set it on new actions, so that existing configurations stay valid.
     """
     changes: bool = False
     """Whether the action changes the swarm or an engine, and is therefore refused with ``--readonly``."""

@@ -1,6 +1,7 @@
-"""UI actions for the connections to nodes, such as reconnecting, showing host keys, or ending the relay service.
+"""UI actions for the connections to nodes, such as reconnecting and showing SSH host keys.
 
-Also has the action that opens the next queued prompt, such as an SSH login question.
+Also has the actions that start and stop the relay service (a temporary swarm service for reaching nodes without SSH),
+and the action that opens the next queued prompt, such as an SSH login question.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ def _has_link(context: ActionContext) -> Applies:
 
 
 def _uses_ssh(context: ActionContext) -> Applies:
-    """Restricts an action to clusters whose nodes are reached over SSH, and to nodes other than the connected one."""
+    """Returns ``True`` if SSH actions are available for the selected node, or else the reason why not.
+
+    They are unavailable if the session cannot connect to other nodes, and for the node whose engine it already uses.
+    """
     if (refusal := _has_nodes(context)) is not True:
         return refusal
     if context.targets == (Key(Kind.NODE, context.snapshot.node_id),):
@@ -88,7 +92,7 @@ _host_keys = partial(ActionSpec, title="host keys", keys=("K",), when=_can_show_
 _end_link = partial(
     ActionSpec,
     title="end relay service",
-    help="Ends the relay service, and removes everything that it started.",
+    help="Ends dnet-tui's relay service, which reaches nodes without SSH, and removes everything it created.",
     when=_has_link,
     run=CallHandler("link-end"),
 )
@@ -130,7 +134,7 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
     program_command(
         id="link.offer",
         title="reach nodes",
-        help="Offers the ways to reach the nodes that SSH does not, such as the temporary relay service.",
+        help="Shows other ways to connect to nodes that SSH cannot reach, such as a temporary relay service.",
         verb="link",
         when=_has_nodes,
         run=CallHandler("link-offer"),
@@ -140,7 +144,7 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="question.open",
         title="pending confirmation",
-        help="Opens the first waiting prompt: a change to confirm, an SSH login, or how to reach nodes.",
+        help="Opens the first pending prompt: a change to confirm, an SSH login, or a choice of how to reach nodes.",
         keys=("A",),
         verb="answer",
         run=CallHandler("question"),

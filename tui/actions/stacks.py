@@ -30,7 +30,7 @@ STACKS: tuple[ActionSpec, ...] = (
         when=needs_manager,
         run=OpensForm("stack-deploy"),
     ),
-    # The typed command is read by ``tui.actions.line.own_lines``; the palette opens the form.
+    # A typed ``:deploy`` is parsed by ``tui.actions.line.own_lines``. ``run`` is for the palette, and opens the form.
     ActionSpec(
         id="stack.deploy",
         title="deploy",
@@ -46,7 +46,7 @@ STACKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="stack.redeploy",
         title="redeploy",
-        help="Repeats the stack's last deploy from this machine, or else opens the deploy form.",
+        help="Repeats the stack's last deploy if it was made from this machine; otherwise opens the deploy form.",
         keys=("E",),
         low_priority=True,
         kinds=_STACK,

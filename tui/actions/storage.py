@@ -177,8 +177,8 @@ STORAGE: tuple[ActionSpec, ...] = (
         id="storage.clean",
         title="clean up",
         help=(
-            "Removes the marked images or volumes that are unused, after a preview. With nothing marked, it acts "
-            "on the selected row's node and removes every unused one listed there. "
+            "Removes unused images or volumes, after a preview: the marked rows, or else all rows on the same node "
+            "as the selected row. "
             "In the Disk view, prunes the node's images, stopped containers and build cache."
         ),
         keys=("X",),

@@ -16,7 +16,7 @@ from msgspec import Struct
 from backends.model import Kind
 from tui.tabs import MORE, TABS, title
 
-#: Kinds of real objects. Rows with other keys (events, ports) represent only themselves.
+#: The types of Docker object. ``SWARM`` and ``ENGINE`` are left out: they identify rows that stand for no object.
 ALL_KINDS = frozenset(Kind) - {Kind.SWARM, Kind.ENGINE}
 _TRAFFIC = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER})
 
@@ -32,7 +32,7 @@ class ViewSpec(Struct, frozen=True, kw_only=True):
     """Alternative ``:`` commands that open the view, in addition to its ID."""
     key: str = ""
     kinds: frozenset[Kind] = frozenset()
-    """Kinds of object that the view's rows can represent."""
+    """The types of Docker object that the view's rows can represent."""
 
 
 _KEYS = {view: key for view, key, _, _ in TABS}
@@ -93,15 +93,15 @@ INNER: tuple[ViewSpec, ...] = (
     _view("capture", "packets of containers"),
     _view("names", "DNS names of a container, and how they resolve"),
     _view("journal", "your dnet-tui changes"),
-    _view("timeline", "past incidents, with a lane for each node and service"),
+    _view("timeline", "past incidents on a time axis, by node and service"),
     _view("incident", "cause, effects and evidence of an incident"),
-    _view("gaps", "what the timeline does not know, and why"),
+    _view("gaps", "data missing from the timeline, and why"),
     _view("doctor", "network problems on all nodes"),
     _view("alarms", "fired alarms and alarm rules", "", Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK),
     _view("files", "files of a container or volume"),
     _view("top", "busiest containers of the whole swarm", "", Kind.CONTAINER, Kind.TASK),
     _view("forwards", "container ports forwarded to this machine"),
-    _view("sessions", "shells in the docks of all clusters"),
+    _view("sessions", "open shells of all clusters"),
     _view("revisions", "revisions of a stack, and their differences"),
     _view("updates", "images of a stack, and their newer digests"),
     _view("disk", "docker's disk usage on every node", "", Kind.NODE),
@@ -118,17 +118,17 @@ PAGES: tuple[ViewSpec, ...] = (
     _view("why", "cause of a failure or pending task", "", Kind.NODE, Kind.SERVICE, Kind.TASK),
     _view("all", "command output of all replicas or nodes", "", Kind.SERVICE),
     _view("reach", "SSH connection and settings of a node", "", Kind.NODE),
-    _view("join", "machines that join the swarm"),
+    _view("join", "machines to add to the swarm"),
     _view("tokens", "join tokens, unlock key and settings of the swarm"),
     _view("unlock", "unlock a locked swarm"),
-    _view("differences", "what differs between a replayed time and now"),
+    _view("differences", "differences between the replayed time and now"),
     _view("help", "keys that work here"),
     _view("info", "engine and swarm information"),
     _view("drivers", "network drivers and the container network model"),
     _view("form", "create/edit form", "", Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER),
     _view("contexts", "docker contexts"),
     _view("terminal", "scrollback of a shell in the dock"),
-    _view("dock", "tabs below or beside the list"),
+    _view("dock", "shell and log panes, below or beside the list"),
 )
 
 VIEWS = MappingProxyType({view.id: view for view in (*LISTS, *INNER, *PAGES)})

@@ -75,7 +75,7 @@ def footer(
 
 
 def replay_keys(keymap: Keymap, width: int, *, is_file: bool) -> Line:
-    """Renders the keys of a replay, which come first in every footer."""
+    """Renders the key hints for stepping through a recording. During a replay, they come first in the footer."""
     wide = width >= _WIDE
     groups = {
         "event": ("previous-event", "next-event"),

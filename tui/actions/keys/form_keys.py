@@ -25,7 +25,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     _form("previous", "previous field", "Goes to the previous field.", "shift+tab"),
     _form("down", "down", "Goes to the next row of the field, else to the next field.", "down"),
     _form("up", "up", "Goes to the previous row of the field, else to the previous field.", "up"),
-    _form("enter", "next row", "Goes to the next row or field; presses a button.", "enter"),
+    _form("enter", "next row", "Goes to the next row or field; on a button, presses it.", "enter"),
     _form("section", "next section", "Shows the next section of the form.", "f4", short="section", footer=2),
     _form("section-before", "previous section", "Shows the previous section.", "f3"),
     _form("find", "find a field", "Finds a field by its name, flag or help.", "ctrl+f"),
@@ -47,7 +47,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         "ctrl+x",
     ),
     _form("copy", "copy", "Copies the form's docker command to your clipboard.", "ctrl+y"),
-    _form("text", "edit as text", "Puts the docker command of the form into the command line.", "ctrl+e"),
+    _form("text", "edit as text", "Opens the form's docker command in the command line.", "ctrl+e"),
     _form("as-read", "reset field", "Resets the field, or undoes a pasted command or a form reset.", "ctrl+z"),
     _form("changed", "only changed", "Shows only changed fields, or all.", "ctrl+t", when=_is_edit_form),
     _form("anew", "reset form", "Resets the form.", "ctrl+n"),
@@ -63,7 +63,9 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     ),
     _form("side-down", "scroll down", "Scrolls the side panel, or the fields.", "pagedown"),
     _form("side-up", "scroll up", "Scrolls up.", "pageup"),
-    mode_action("form.checks", "checks-close", "fields", "Goes from the checks back to the fields.", "escape"),
+    mode_action(
+        "form.checks", "checks-close", "fields", "Returns from the validation results to the fields.", "escape"
+    ),
     _list("list-down", "next", "Selects the next value.", "down", shared=_CHOOSE),
     _list("list-up", "previous", "Selects the previous value.", "up", shared=_CHOOSE),
     mode_action("form.chosen", "list-take", "accept", "Accepts the selected value.", "tab", "enter"),

@@ -41,7 +41,7 @@ FILTER_EXAMPLES: tuple[tuple[str, str], ...] = (
     ("mem>1g", "sizes in bytes, k, m, g or t"),
 )
 
-#: Readline-style editing keys, which are not actions either.
+#: Readline-style editing keys. They are listed here because they are not actions.
 TYPING_KEYS: tuple[tuple[str, str], ...] = (
     ("← → home end", "move; hold ctrl for words"),
     ("^u ^k ^w", "delete to start, to end, one word"),

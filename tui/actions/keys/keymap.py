@@ -94,7 +94,7 @@ class Keymap:
         Invalid or conflicting bindings are ignored and listed in ``self.clashes``.
         """
         self.aliases = aliases or {}
-        """The user's ``:`` aliases and their expansions."""
+        """The user's aliases for the ``:`` prompt, each mapped to the command that it expands to."""
         self.preset = preset if preset in PRESETS else "k9s"
         self.clashes: list[KeyConflict] = []
         self.defaults = tuple(actions)
@@ -115,11 +115,17 @@ class Keymap:
         prefix = self.by_id(PREFIX)
         self._prefix_key = prefix.keys[0] if prefix is not None and prefix.keys else "ctrl+right_square_bracket"
         self.prefix, self.prefix_label = control_character(self._prefix_key), display(self._prefix_key)
-        """The character that leaves a shell, and its name. There is one even if its action has no key."""
+        """The control character that switches from a shell back to dnet-tui, and its display name, such as ``^]``.
+
+        If the user has unbound that key, the default is used, so that a shell can always be left.
+        """
 
     @property
     def dock_key(self) -> str:
-        """What leads from the list to the dock: the prefix, unless the user has bound that key to something else."""
+        """The key to show in hints for moving the focus to the shell and log panes (the dock), such as ``^]``.
+
+        If the user has bound that key to something else, this is the command ``:dock``.
+        """
         return self.key(PREFIX) or ":dock"
 
     def is_prefix(self, key: str) -> bool:
@@ -148,7 +154,7 @@ class Keymap:
         for action in candidates:
             if not action.kinds or kind in action.kinds:
                 return action
-        # Without a row the key is still bound: ``availability`` then reports that no row is selected.
+        # If no row is selected, the key is still bound: ``availability`` then reports that no row is selected.
         return candidates[0] if candidates and kind is None else None
 
     def unbound_hint(self, key: str, *, view: str, kind: Kind | None = None) -> str:

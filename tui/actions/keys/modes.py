@@ -25,7 +25,7 @@ class KeyMode(Struct, frozen=True, kw_only=True):
     id: str
     view: str
     title: str
-    """Heading in help."""
+    """Heading under which the help page lists this mode's keys."""
     typed: bool = True
     """Whether printable characters are text input, and so cannot be bound."""
     overlay: bool = False
@@ -63,7 +63,7 @@ MODES: Mapping[str, KeyMode] = {
 }
 #: Pages that consist only of text input.
 INPUT_ONLY_VIEWS = frozenset({"form", "unlock"})
-#: ID of the action whose key leaves a shell.
+#: ID of the action for the prefix key (``^]`` by default), which switches from a shell back to dnet-tui.
 PREFIX = "dock.prefix"
 #: IDs of the actions whose non-printable keys work in every mode.
 GLOBAL_ACTIONS = frozenset({"quit", "cluster.next", "palette", "help"})

@@ -64,7 +64,7 @@ _NAMED = frozenset(
 )
 _MODIFIERS = ("alt", "ctrl", "shift")
 
-#: Keys that send the same byte in a terminal without the Kitty protocol; the value is the name that arrives.
+#: Maps keys to others that send the same byte in a terminal without the Kitty keyboard protocol.
 _SAME = {
     "ctrl+@": "ctrl+space",
     "ctrl+at": "ctrl+space",
@@ -126,7 +126,10 @@ def display(key: str) -> str:
 
 
 def control_character(key: str) -> str:
-    """Returns the character that a key such as ``ctrl+g`` sends; empty if it is not a control key of its own."""
+    """Returns the ASCII control character that a key such as ``ctrl+g`` sends.
+
+    Returns an empty string if the key sends none, and for ``ctrl+c``, ``ctrl+h`` and ``ctrl+j``, which a shell needs.
+    """
     base = normalize_key(key).removeprefix("ctrl+")
     sign = "@" if base == "space" else _CHARACTERS.get(base, base).upper()
     # ^h and ^j are what some terminals send for backspace and enter, and a shell needs ^c.

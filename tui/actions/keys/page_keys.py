@@ -18,11 +18,18 @@ _conflict = partial(mode_action, "conflict")
 CONFLICT_KEYS: tuple[ActionSpec, ...] = (
     _conflict("down", "next", "Goes to the next conflict.", "down", shared="next", footer=1),
     _conflict("up", "previous", "Goes to the previous conflict.", "up", shared="next", footer=1),
-    _conflict("theirs", "theirs", "Uses their value.", "1", shared=_CHOOSE, footer=2),
+    _conflict("theirs", "theirs", "Uses the value that someone else has set.", "1", shared=_CHOOSE, footer=2),
     _conflict("yours", "yours", "Uses your value.", "2", shared=_CHOOSE, footer=2),
     _conflict("both", "both", "If two entries have the same name, keeps both and renames yours.", "3"),
-    _conflict("all-theirs", "all theirs", "Uses all their values.", "T", shared=_ALL, footer=3),
-    _conflict("all-yours", "all yours", "Uses all your values.", "Y", shared=_ALL, footer=3),
+    _conflict(
+        "all-theirs",
+        "all theirs",
+        "Uses the values that someone else has set, in all conflicts.",
+        "T",
+        shared=_ALL,
+        footer=3,
+    ),
+    _conflict("all-yours", "all yours", "Uses your values in all conflicts.", "Y", shared=_ALL, footer=3),
     _conflict(
         "send", "send", "Applies the merged changes; resolve every conflict first.", "ctrl+s", changes=True, footer=4
     ),

@@ -39,7 +39,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     if _is_change(line) and _asks_for_help(line):
         return ParsedCommand(dry_run, line_ctx.context((), (line, typed)), "Lists the options of this command.")
     change = ChangeLines((line,))
-    # ``image rm x`` is docker's command, ``image web nginx`` is the short verb.
+    # ``image rm x`` is docker's command, ``image web nginx`` is dnet-tui's ``:image``.
     builtin = None if _is_change(line) else _short_verb_action(verb, rest, line_ctx)
     if builtin is not None and builtin.lines is not None:
         if not rest and isinstance(builtin.run, Prompts) and any(key.kind in builtin.kinds for key in line_ctx.targets):

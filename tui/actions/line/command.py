@@ -43,7 +43,7 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
         return commands
     if len(commands) > 1:
         return parse_batch(commands, line_ctx)
-    # Any kind of space ends the verb.
+    # Any whitespace character ends the command name.
     line = " ".join(commands[0].split(None, 1)) if commands else "#"
     change = change_line(line, line_ctx)
     if change is not None:
@@ -78,11 +78,11 @@ def expand_line(text: str, keymap: Keymap) -> str:
     ``rmi nginx`` becomes ``docker rmi nginx``.
     """
     line = text.strip().removeprefix(":").strip()
-    line = re.sub(r"^dnet-tui\s+(?=revisions\s)", "", line)  # hints offer it, and :revisions does the same
+    line = re.sub(r"^dnet-tui\s+(?=revisions\s)", "", line)  # suggested in hints; same as :revisions
     word, blank, rest = line.partition(" ")
     if word in keymap.aliases:
         return f"{keymap.aliases[word]}{blank}{rest}"
-    # ``rmi x`` is a docker command, unless a built-in verb has the same name.
+    # ``rmi x`` is a docker command, unless a ``:`` command has the same name.
     return f"docker {line}" if rest and word in docker_lines.BARE and word not in verbs(keymap) else line
 
 

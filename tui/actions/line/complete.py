@@ -22,7 +22,7 @@ from tui.details.objects import find, name_of, names
 if TYPE_CHECKING:
     from tui.actions.line.complete_change import ChangeWords
 
-#: Minimum prefix length for suggesting bare names; shorter prefixes match only verbs.
+#: Minimum prefix length for suggesting object names; shorter prefixes match only command names.
 _NAME_FROM = 2
 #: Maximum number of names per completion.
 _MAX_NAMES = 200
@@ -41,13 +41,13 @@ def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion,
         return change.words
     changes = change.words if change is not None else ()
     views = _lines(text, cursor, line_ctx)
-    # With a partial word, prefix matches come first; after a bare noun, the built-in view does.
+    # After a partial word (``service up``), docker subcommands come first. After ``service `` alone, the view does.
     both = (*views, *changes) if change is None or not change.typed else (*changes, *views)
     once = {one.insert.strip().removeprefix(":"): one for one in reversed(both)}
     return tuple(one for one in both if once[one.insert.strip().removeprefix(":")] is one)
 
 
-#: Start of a line that may be a docker change: only for those is ``backends.change`` imported.
+#: Start of a line that may be a mutating docker command. ``backends.change`` is imported only for such lines.
 _DOCKER = re.compile(
     rf"\s*:?\s*(?:[$#]\s|sudo\b|docker\b|(?:plan|deploy|dnet-tui|{'|'.join(docker_lines.NOUNS)})\s)", re.I
 )

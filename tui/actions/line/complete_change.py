@@ -16,7 +16,7 @@ from tui.actions.line.own_lines import OWN_LINE, spelled_out
 #: Text before the docker command: whitespace, a colon and an optional ``plan``.
 _LINE_PREFIX = re.compile(r"\s*:?\s*(plan\s+:?)?", re.IGNORECASE)
 _DOCKER_PREFIX = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?(?:docker\s+(?:(?:-H|--host)[\s=]\s*ssh://\S+\s+)?)?")
-#: By completion source, the kinds that are not refreshed while another list is shown.
+#: The type of object behind each completion source, for types that are not kept up to date while another list is shown.
 KINDS = {
     Source.IMAGE: Kind.IMAGE,
     Source.SECRET: Kind.SECRET,
@@ -61,7 +61,7 @@ def change_words(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords |
     if cursor < start:
         return None
     line = spelled_out(text[start:], line_ctx.keymap) if " " in text[start:cursor] else text[start:]
-    start = len(text) - len(line)  # negative if words were put in front
+    start = len(text) - len(line)  # negative if ``dnet-tui`` was prepended
     at = cursor - start
     prefix = _DOCKER_PREFIX.match(line)
     assert prefix is not None
@@ -93,11 +93,11 @@ def _complete(text: str, start: int, line: str, at: int, has_verb: bool, line_ct
     offered = result.candidates
     is_own = OWN_LINE.match(line) is not None
     if is_own and has_verb and typed.startswith("-") and not result.flag and "--plan".startswith(typed):
-        offered += (candidates.Candidate("--plan", "Show the plan, and send nothing"),)
+        offered += (candidates.Candidate("--plan", "Show the plan without changing anything"),)
     if is_own and not typed and result.source is Source.STACK and "deploy" in line.split()[:3]:
         offered = ()  # tab must not choose a stack that the user did not name
     if not has_verb:
-        # Nouns and verbs match by prefix only; names match more loosely.
+        # Subcommands match by prefix only; names match more loosely.
         offered = tuple(one for one in offered if one.text.startswith(typed))
     head, tail = text[: start + result.start], text[start + result.end :]
     title = f"{OWN_PROGRAM} …" if is_own and not has_verb else _title(result, offered, has_verb)

@@ -1,4 +1,4 @@
-"""What parsing and completing a line at the ``:`` prompt share: their input, their results, and lookups."""
+"""Types and helper functions shared by the parser and the tab completion of the ``:`` prompt."""
 
 from __future__ import annotations
 
@@ -49,9 +49,10 @@ class LineContext:
     """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""
 
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
-        """Returns the ``ActionContext`` for running a typed command on ``targets``.
+        """Returns the ``ActionContext`` for running a typed command on the objects ``targets``.
 
-        For example, ``db`` typed while viewing the tasks of ``web`` is not treated as belonging to ``web``.
+        If they are not the selected rows, the current drill-down path is dropped. For example, typing ``db`` while
+        viewing the tasks of ``web`` does not show ``db`` as a child of ``web``.
         """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments, contexts=self.contexts)
@@ -82,7 +83,7 @@ class Suggestion:
     key: str = ""
     """The keyboard shortcut for the same action; empty if there is none."""
     cursor: int = -1
-    """Cursor position once accepted; -1 for the end."""
+    """Position of the cursor in the prompt after the suggestion is accepted; -1 for the end of the line."""
     typed: str = ""
     """The part of the word already typed, for completions inside a line."""
     title: str = "Commands"
@@ -128,7 +129,7 @@ _CAPITALIZABLE = frozenset({"a", "it", "no", "not", "the", "this"})
 
 def as_sentence(text: str | bool) -> str:
     """Turns a message fragment into a full sentence."""
-    result = text if isinstance(text, str) else str(text)  # a ``MaybeElsewhere`` must stay one
+    result = text if isinstance(text, str) else str(text)  # str() would lose the ``MaybeElsewhere`` subclass
     if result.partition(" ")[0] in _CAPITALIZABLE:
         result = result[0].upper() + result[1:]
     return result if result.endswith((".", "?")) else f"{result}."

@@ -112,7 +112,7 @@ LINES: tuple[DockerLine, ...] = (
     DockerLine(("context", "use"), "ctx", raw=True),
 )
 _BY_WORDS = {line.words: line for line in LINES}
-#: First words of docker commands that have a second one.
+#: First words of two-word docker commands, such as ``service`` in ``service ls``.
 NOUNS = tuple(sorted({line.words[0] for line in LINES if len(line.words) == 2} | {"builder", "swarm"}))
 
 #: Mutating docker commands that are not supported yet, by noun.
@@ -136,7 +136,7 @@ def separate(text: str) -> tuple[str, ...] | str:
     """
     plain = text.startswith("docker ") and "&&" not in text and ";" not in text
     if "\n" not in text and (plain or not is_docker_text(text.removeprefix("plan "))):
-        return (text,)  # another verb, which does its own parsing
+        return (text,)  # a single command; the caller parses it
     from backends.change.cli.words import separate_commands
     from backends.change.diagnostic import format_diagnostic
 

@@ -41,7 +41,7 @@ _MEASURE = re.compile(r"([A-Za-z](?:[\w-]*\w)?)([<>]=?)(.*)", re.DOTALL)
 _NUMBER = re.compile(r"(\d+(?:\.\d+)?|\.\d+)\s*([kmgt]?)(?:i?b)?(?:/s)?%?", re.IGNORECASE)
 _COMPARES: Mapping[str, Callable[[float, float], bool]] = {">": gt, ">=": ge, "<": lt, "<=": le}
 _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
-#: Columns whose text changes over time. Words do not search them, so row texts can be cached.
+#: Columns whose text changes over time. Plain search words ignore them, so that each row's text can be cached.
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
 #: Maximum number of cached row texts; more than any table has.
 _MAX_CACHED = 50_000
@@ -58,7 +58,10 @@ class Filter(Struct, frozen=True):
     plain: bool = False
     """Whether the filter has only plain search words: no fields, negations or regular expressions."""
     metrics: frozenset[str] = frozenset()
-    """Names of the metrics that the filter compares. Load metrics change over time, and so can the matches."""
+    """Names of the metrics that the filter compares, such as ``cpu`` in ``cpu>50%``.
+
+    A metric such as CPU usage changes over time, so the set of matching rows can change too.
+    """
 
     def broader_predicate(self, other: Filter | None) -> Test | None:
         """Returns ``other.predicate`` if this filter is a narrower search, as ``web`` is of ``we``.
@@ -164,7 +167,7 @@ def _plural(word: str) -> str:
     return f"{word}es" if word.endswith("s") else f"{word[:-1]}ies" if word.endswith("y") else f"{word}s"
 
 
-#: Maximum number of field values that an empty list suggests.
+#: Maximum number of field values to suggest when a filter matches nothing.
 _VALUES = 8
 _LABELLED = frozenset(
     {Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET}
@@ -374,6 +377,6 @@ class _Haystack:
         return "\n".join(_text(column, row, ctx) for column in self._spec.columns if column.id not in _TIMED)
 
 
-#: The texts of the list that was filtered last: every keystroke compiles a new filter, which should not reread all
-#: rows.
+#: Cached row texts of the most recently filtered list. It is global because every keystroke compiles a new filter,
+#: which should not have to render all rows again.
 _TEXTS: Memo[dict[int, tuple[Any, str, str]]] = Memo()

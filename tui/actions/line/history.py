@@ -15,7 +15,7 @@ MAX_LINES = 500
 
 #: Encodes a line break inside an entry in the file.
 _BREAK = "\r"
-#: A trace of a URL with a query or fragment. Any parameter may be a token, whatever its name.
+#: A ``:trace`` command for a URL with a query or fragment. Any parameter may be a secret token, whatever its name.
 _TRACED_QUERY = re.compile(r"^[\s:]*trace\s[^?#]*[?#]", re.IGNORECASE)
 
 

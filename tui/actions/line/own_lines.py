@@ -1,4 +1,4 @@
-"""Reads dnet-tui's own commands at the ``:`` prompt, such as ``dnet-tui rollback shop`` and the short ``:deploy``."""
+"""Helpers for dnet-tui's own shell commands when typed at the ``:`` prompt, such as ``dnet-tui rollback shop``."""
 
 from __future__ import annotations
 
@@ -21,9 +21,11 @@ def spelled_out(line: str, keymap: Keymap) -> str:
 
 
 def without_script_flags(line: str) -> tuple[str, bool]:
-    """Blanks out ``--plan`` and ``--yes``, which keeps all offsets. Returns the line, and whether it had ``--plan``.
+    """Removes ``--plan`` and ``--yes`` from a typed ``dnet-tui …`` command. Returns (new line, whether it had
+    ``--plan``).
 
-    ``--yes`` has no effect, because the UI always shows the plan.
+    The flags are replaced by spaces, so that error positions still match what the user typed. ``--yes`` has no effect,
+    because the UI always shows a preview before a change.
     """
     if not OWN_LINE.match(line):
         return line, False

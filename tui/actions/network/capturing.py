@@ -42,7 +42,7 @@ def _parse_arguments(context: ActionContext) -> tuple[tuple[Key, ...], str]:
 def _preview(context: ActionContext) -> str:
     keys, _ = _parse_arguments(context)
     names = " and ".join(name_of(context.snapshot, key) for key in keys)
-    return f"Shows and saves the packets of the containers of {names}."
+    return f"Captures the packets of {names}."
 
 
 def _capture(context: ActionContext, parsed: tuple[tuple[Key, ...], str]) -> None:
@@ -54,7 +54,7 @@ CAPTURING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="capture",
         title="capture",
-        help="Shows and saves the packets of its containers; with marked rows, the packets between them.",
+        help="Captures the packets of the selected object; with several rows marked, only the packets between them.",
         keys=("V",),
         low_priority=True,
         kinds=frozenset(CAPTURE_KINDS),
@@ -65,7 +65,7 @@ CAPTURING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="capture.of",
         title="capture",
-        help="Shows and saves packets; with several names, the packets between them.",
+        help="Captures the packets of the named object; with several names, only the packets between them.",
         group="Object",
         verb="capture",
         arguments="[NAME ...] [--port PORT] [--bytes N]",

@@ -9,7 +9,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_doctor_row(context: ActionContext) -> Applies:
-    return True if context.target == DOCTOR else "only available on the doctor's findings"
+    return True if context.target == DOCTOR else "only available on problems found by :doctor"
 
 
 DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
@@ -23,7 +23,7 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="open.doctor",
         title="evidence",
-        help="Shows the evidence for the doctor's findings, and the fix.",
+        help="Shows the network problems that :doctor found, with evidence and fixes.",
         keys=("enter",),
         low_priority=True,
         kinds=frozenset({Kind.SWARM}),
@@ -32,7 +32,7 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         when=_is_doctor_row,
         run=OpenHandler("doctor"),
     ),
-    page_key("doctor.open", "evidence", "Shows the evidence.", "enter", call="activate", footer=1),
+    page_key("doctor.open", "evidence", "Shows the evidence for the problem.", "enter", call="activate", footer=1),
     page_key(
         "doctor.copy",
         "copy fix",
@@ -45,7 +45,7 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     page_key(
         "doctor.fix",
         "run fix",
-        "Shows the plan of the fix, runs it on its node, and checks again.",
+        "Previews the fix, runs it on the affected node, and repeats the checks.",
         "f",
         footer=2,
         changes=True,

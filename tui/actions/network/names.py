@@ -26,7 +26,7 @@ NAMES: tuple[ActionSpec, ...] = (
     page_key(
         "names.copy",
         "copy fix",
-        "Copies the fix command to the clipboard, even over SSH; if there is no fault, copies the DNS name.",
+        "Copies the fix command to the clipboard, even over SSH; if there is no problem, copies the DNS name.",
         "c",
         panes=frozenset({"list"}),
         footer=2,

@@ -162,7 +162,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     _on_network(
         id="network.mesh",
         title="replace",
-        help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
+        help="Recreates the ingress network with a new MTU or subnet; published ports are down meanwhile.",
         keys=("E",),
         low_priority=True,
         when=_is_ingress,
@@ -171,7 +171,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     program_command(
         id="network.new-mesh",
         title="new ingress network",
-        help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
+        help="Recreates the ingress network with a new MTU or subnet; published ports are down meanwhile.",
         verb="ingress",
         changes=True,
         when=needs_manager,

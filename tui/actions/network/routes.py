@@ -1,4 +1,4 @@
-"""Actions of the list of routes."""
+"""Actions for the Routes view, which lists the hosts and paths that reverse proxies forward to services."""
 
 from __future__ import annotations
 
@@ -13,5 +13,12 @@ ROUTE_ACTIONS: tuple[ActionSpec, ...] = (
         verb="routes",
         run=OpenHandler("routes"),
     ),
-    page_key("routes.trace", "trace", "Requests the route's URL, and follows it to the task.", "enter", "T", footer=1),
+    page_key(
+        "routes.trace",
+        "trace",
+        "Requests the route's URL, and tests every hop on the way to the task.",
+        "enter",
+        "T",
+        footer=1,
+    ),
 )

@@ -39,7 +39,7 @@ def _parse_endpoints(context: ActionContext) -> tuple[Key | None, str]:
 def _preview(context: ActionContext) -> str:
     source, to = _parse_endpoints(context)
     if source is None:
-        return f"Follows {shown(to)} from DNS to the task that serves it."
+        return f"Traces {shown(to)} from DNS to the task that serves it."
     destination = shown(to) or "a destination, which you enter next"
     return f"Diagnoses why {name_of(context.snapshot, source)} cannot reach {destination}."
 
@@ -94,7 +94,7 @@ TRACE: tuple[ActionSpec, ...] = (
     page_key(
         "trace.fix",
         "run fix",
-        "Shows the plan of the fix, runs it on its node, and traces again.",
+        "Previews the fix, runs it on the affected node, and repeats the trace.",
         "f",
         footer=1,
         changes=True,

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from backends.cluster_api import Cluster
     from backends.trace.report import TraceReport
 
-#: Kinds that an endpoint can be, in lookup order.
+#: The types of object that can be the source or destination of a trace, in name lookup order.
 KINDS = (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE)
 _MAX_NAME = 253
 _ENDPOINT = re.compile(r"(?:\[(?P<six>[^]]*)\]|(?P<name>[^/:]*))(?::(?P<port>\d+))?(?:/(?P<protocol>\w+))?")
@@ -24,7 +24,7 @@ _ENDPOINT = re.compile(r"(?:\[(?P<six>[^]]*)\]|(?P<name>[^/:]*))(?::(?P<port>\d+
 def parse_endpoint(text: str) -> tuple[str, int, str] | str:
     """Parses ``NAME[:PORT][/PROTOCOL]`` into name, port (0 if absent) and protocol, or returns an error message."""
     text = text.strip()
-    if "@" in text or "?" in text or not text.isprintable():  # which is not repeated, as it may hold a secret
+    if "@" in text or "?" in text or not text.isprintable():  # may hold a secret, so the error does not quote it
         return "A destination is NAME[:PORT], or a URL that starts with http:// or https://."
     if len(text) > _MAX_NAME + len(":65535/udp"):
         return f"The destination is too long: a DNS name has at most {_MAX_NAME} characters."
@@ -59,7 +59,9 @@ def problem_with(text: str) -> str:
 
 
 def shown(text: str) -> str:
-    """Returns a destination for titles and file names. A URL loses its credentials, query and fragment."""
+    """Returns a typed destination in a form that is safe for titles and file names: without credentials, query or URL
+    fragment.
+    """
     if not is_url(text):
         return re.sub(r"\?.*", "?…", text.rpartition("@")[2])
     from backends.trace.url import parse_url
@@ -76,9 +78,10 @@ def require_published(snapshot: Snapshot, port: int, protocol: str) -> None:
 async def run_trace(
     cluster: Cluster, source: Key | None, text: str, prepare: Callable[[Iterable[str]], Awaitable[object]] | None = None
 ) -> TraceReport:
-    """Traces the destination ``text`` as the user typed it. Only a URL can do without a ``source``.
+    """Tests the network path from ``source`` to the destination ``text``, such as ``db:5432`` or a URL.
 
-    ``prepare`` is that of ``trace``. Raises ``LookupError`` with a message for the user.
+    ``source`` may be ``None`` only for a URL. ``prepare`` is awaited with the IDs of nodes before they are first
+    needed, so that the caller can connect to them. Raises ``LookupError`` with a message for the user.
     """
     from backends.trace.run import trace
 

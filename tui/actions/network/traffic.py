@@ -50,7 +50,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="traffic",
         title="traffic",
-        help="Shows its inbound and outbound connections, their networks, and its listening ports.",
+        help="Shows the object's inbound and outbound connections, their networks, and its listening ports.",
         keys=("m",),
         low_priority=True,
         kinds=_SIDES,

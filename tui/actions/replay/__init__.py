@@ -1,1 +1,1 @@
-"""The actions of a replay, and what it refuses."""
+"""Actions for replaying a cluster's recorded history, and the list of what is unavailable during a replay."""

@@ -1,4 +1,4 @@
-"""The actions of a replay."""
+"""Actions for viewing a cluster's recorded history: jump to a past time, step through it, and compare it with now."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ REPLAY: tuple[ActionSpec, ...] = (
     _action(
         id="replay.at",
         title="replay",
-        help="Shows the cluster as it was at a recorded time, such as 03:12, 10m or yesterday 03:12; now goes back.",
+        help=(
+            "Shows the cluster as it was at a recorded time, such as 03:12, 10m or yesterday 03:12; "
+            ":at now returns to the live cluster."
+        ),
         verb="at",
         aliases=("replay",),
         arguments="TIME",
@@ -70,7 +73,7 @@ REPLAY: tuple[ActionSpec, ...] = (
     _action(
         id="replay.differences",
         title="differences",
-        help="Lists what differs between the replayed time and now or, in a file, its end.",
+        help="Compares the replayed time with now, or with the end of the replayed file.",
         keys=("equals_sign",),
         verb="differences",
         when=_in_replay,

@@ -1,15 +1,18 @@
-"""What a replay refuses: every change, and the actions and views that need a live cluster."""
+"""Lists the actions and views that are unavailable while a recorded past state is shown (a replay), with the reasons.
+
+These are all changes, and everything that needs a live cluster.
+"""
 
 from __future__ import annotations
 
 from tui.actions.spec import ActionSpec
 
 NO_CHANGES = "nothing can be changed in a replay"
-_LOGS = "logs were not recorded, only the last lines of failed tasks, which their details show"
+_LOGS = "logs were not recorded; the details of a failed task show its last lines"
 _INSPECT = "the output of docker inspect was not recorded"
 _FILES = "files were not recorded"
 _TESTS = "a replay cannot test the network"
-_NODES = "a replay connects to no node"
+_NODES = "a replay cannot connect to nodes"
 _SHELLS = "a replay has no shells"
 _LIVE = "not recorded; it needs the live cluster"
 
@@ -25,7 +28,7 @@ VIEWS_REFUSED = {
     **dict.fromkeys(("inside", "layers", "tokens", "disk", "revisions", "updates", "journal", "forwards"), _LIVE),
 }
 
-#: The same for the actions without ``changes``, by ID or by its first part.
+#: Why each read-only action is unavailable, by action ID or by the part of the ID before the dot.
 _ACTIONS_REFUSED = {
     **VIEWS_REFUSED,
     **dict.fromkeys(("json", "copy.secrets", "stack.compose"), _INSPECT),
@@ -41,7 +44,7 @@ _ACTIONS_REFUSED = {
 
 
 def replay_refusal(action: ActionSpec) -> str:
-    """Returns why ``action`` cannot run in a replay, or an empty string."""
+    """Returns why ``action`` is unavailable while a recorded past state is shown; empty if it is available."""
     if action.id.startswith("shell"):
         return _SHELLS
     if action.changes:

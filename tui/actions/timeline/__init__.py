@@ -1,1 +1,1 @@
-"""The commands and keys of the timeline."""
+"""Commands and key bindings for the timeline view, which shows past incidents such as outages and crashes."""

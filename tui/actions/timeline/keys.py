@@ -1,4 +1,4 @@
-"""The ``:timeline`` command, and the keys of the timeline and of its pages."""
+"""The ``:timeline`` command, which shows past incidents, and the key bindings of the pages that it opens."""
 
 from __future__ import annotations
 
@@ -8,11 +8,13 @@ from tui.actions.handlers import page_key, with_arguments
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.locations import Location
 
-_HELP = "Shows past incidents, with a lane for each node and service on a time axis."
+_HELP = "Shows past incidents on a time axis, with a row for each node and service."
 
 
 def _location(context: ActionContext) -> Location:
-    """Parses ``[NAME] [--since TIME]``. Raises ``ValueError``."""
+    """Parses the arguments of ``:timeline [NAME] [--since TIME]`` into the page to open. Raises ``ValueError`` on bad
+    input.
+    """
     from backends.state.time_input import parse_time
 
     name, flag, since = f" {' '.join(context.arguments)}".partition(" --since")
@@ -56,11 +58,11 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
         preview=_preview,
         run=with_arguments(_location, lambda context, location: context.ui.go(location)),
     ),
-    page_key("overview.timeline", "past incidents", "Opens the timeline from the time that you last looked.", "h"),
+    page_key("overview.timeline", "past incidents", "Opens the timeline for the period since your last visit.", "h"),
     page_key(
         "timeline.open",
         "evidence",
-        "Shows the incident's cause, effects and evidence. On the lanes, replays that moment.",
+        "Shows the incident's cause, effects and evidence. In the chart, replays the time under the cursor.",
         "enter",
         call="activate",
         panes=frozenset({"list", "detail"}),
@@ -69,7 +71,7 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
     page_key(
         "timeline.replay",
         "replay",
-        "On the lanes, shows the cluster as it was at the time under the cursor.",
+        "In the timeline chart, shows the cluster as it was at the time under the cursor.",
         "enter",
         panes=frozenset({"lanes"}),
         footer=1,
@@ -78,12 +80,14 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
     page_key("timeline.zoom-out", "zoom out", "Shows a longer period, up to a week.", "Z", footer=3),
     page_key("timeline.earlier", "earlier", "Pans back by half a screen.", "left_parenthesis", "shift+left"),
     page_key("timeline.later", "later", "Pans forward by half a screen.", "right_parenthesis", "shift+right"),
-    page_key("timeline.gaps", "gaps", "Lists what is unknown, with the reasons and hints.", "u", footer=4),
-    page_key("timeline.read", "read again", "Reads the timeline again now.", "r"),
+    page_key(
+        "timeline.gaps", "gaps", "Lists the data missing from the timeline, with reasons and hints.", "u", footer=4
+    ),
+    page_key("timeline.read", "reload", "Reloads the timeline.", "r"),
     page_key(
         "timeline.link",
         "reach nodes",
-        "Offers the ways to reach the nodes that SSH does not, such as the temporary relay service.",
+        "Shows other ways to connect to nodes that SSH cannot reach, such as a temporary relay service.",
         "L",
         call="link-offer",
         views=frozenset({"timeline", "incident", "gaps"}),
