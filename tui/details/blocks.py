@@ -29,7 +29,7 @@ MARGIN = 2
 
 
 def text_cells(width: int) -> int:
-    """Returns the width available for text in a column that is ``width`` cells wide."""
+    """Returns the width left for text in a column that is ``width`` characters wide, after subtracting the margins."""
     return max(width - 2 * MARGIN, 8)
 
 
@@ -80,7 +80,10 @@ def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
 
 
 def share(cells: int, parts: Sequence[int]) -> tuple[int, ...]:
-    """Splits ``cells`` into column widths in the proportions of ``parts``, leaving one cell for each divider."""
+    """Splits a width of ``cells`` characters into column widths in the proportions of ``parts``.
+
+    One character is left for each divider between two columns, so ``share(31, (1, 2))`` gives ``(10, 20)``.
+    """
     room = cells - len(parts) + 1
     sizes = [room * part // sum(parts) for part in parts[:-1]]
     return (*sizes, room - sum(sizes))

@@ -1,4 +1,4 @@
-"""Formats Docker command lines: shell quoting, and wrapping for a pane."""
+"""Formats command lines for display: wraps long docker commands, and formats the command of a health check."""
 
 from __future__ import annotations
 
@@ -61,9 +61,10 @@ def _pieces(command: str) -> list[str]:
 
 
 def check_line(test: Sequence[str]) -> str:
-    """Formats a health check's ``Test`` list as a command line, with secrets redacted.
+    """Formats a Docker health check's ``Test`` list as a command line, with secrets redacted.
 
-    The arguments of a ``CMD`` test are shell-quoted. A ``CMD-SHELL`` test is already a shell command, so it is not.
+    The arguments of a ``CMD`` test are shell-quoted. A ``CMD-SHELL`` test is already a shell command and needs no
+    quoting.
     """
     kind, *words = test or ("",)
     if kind == "CMD":

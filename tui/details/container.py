@@ -1,4 +1,4 @@
-"""Container details: state, node, networks, mounts and limits."""
+"""Renders the detail pane of a container: its state, node, networks, mounts and limits."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tui.text.symbols import health_state, state, sym
 
 
 def container_name(container: Container, snapshot: Snapshot) -> str:
-    """Returns a short name such as ``webapp1.2`` for a task's container, otherwise the container's name."""
+    """Returns a container's display name. For a swarm task's container, this is a short name such as ``web.2``."""
     related = relations(snapshot)
     name = related.short_name(container.name, container.task_id)
     task = related.task_of(container) if name == container.name else None  # renamed, or not a replica
@@ -32,7 +32,7 @@ def container_name(container: Container, snapshot: Snapshot) -> str:
 
 
 def host_name(node_id: str, snapshot: Snapshot) -> str:
-    """Returns the name of the node that holds a container, volume or image; without a node, the engine's name."""
+    """Returns the name of the swarm node ``node_id``, or the connected engine's name if there is no such node."""
     holder = snapshot.nodes.get(node_id) or snapshot.engine
     return holder.name if holder else ""
 
@@ -73,14 +73,14 @@ _PANE: Memo[Detail] = Memo()
 
 
 def container_pane(container: Container, ctx: RenderContext, cells: int) -> Detail:
-    """Returns ``container_detail`` for a list's detail pane.
+    """Returns the detail pane for the selected container: a cached version of ``container_detail``.
 
-    The list asks again whenever any container changes. The result is kept for up to a second, unless something that it
-    shows has changed.
+    The container list calls this function whenever any container changes. The result is cached for up to a second, or
+    until something that it shows changes.
     """
     s, node_id = ctx.snapshot, container.node_id
     if ctx.traffic(True) is not None:
-        return container_detail(container, ctx, cells)  # the peers can be any objects
+        return container_detail(container, ctx, cells)  # not cached: the traffic section can name any object
     node = s.nodes.get(node_id)
     owners = (s.tasks.get(container.task_id), s.services.get(container.service_id), s.nodes, s.engine)
     access = access_line(node, ctx) if node is not None and node_id in s.links else None
@@ -173,7 +173,7 @@ def _error(sheet: Sheet, container: Container, extra: ContainerDetail | None) ->
     sheet.head("Error")
     sheet.verbatim(text, "err")
     if killed:
-        sheet.text(("Out of memory: it exceeded its limit and the kernel killed it.", "err"))
+        sheet.text(("OOM-killed by the kernel: the container exceeded its memory limit.", "err"))
     elif explanation := explain_error(text, code):
         sheet.text(explanation)
 

@@ -1,4 +1,4 @@
-"""The describe page: everything known about one object of any kind."""
+"""Builds the full-screen description of a Docker object, similar to ``kubectl describe``."""
 
 from __future__ import annotations
 

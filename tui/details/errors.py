@@ -1,4 +1,4 @@
-"""Groups identical task errors for display in the service, task and node tables and detail panes."""
+"""Renders the errors and last log lines of failed swarm tasks. Identical errors are grouped."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from tui.text.span import Line, line
 #: IDs that would make otherwise identical errors differ.
 _IDS = re.compile(r"\b[0-9a-f]{12,}\b")
 
-#: Distinct errors shown in a pane; the describe page shows all.
+#: Maximum number of distinct errors in the detail pane. The full-screen view shows all of them.
 _MAX_ERRORS = 3
-#: Log lines fetched for a failed task, and how many of them a pane shows.
+#: Number of log lines fetched for a failed task, and how many of them the detail pane shows.
 LOG_LINES, _LOG_ROWS = 20, 6
 
 
@@ -84,9 +84,10 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
 
 
 def described_failure(key: Key, snapshot: Snapshot, *, in_slot: bool = False) -> Task | None:
-    """Returns the latest failed task of the service or task ``key``, so that its last log lines can be shown.
+    """Returns the most recently failed task of the service ``key``, or the task ``key`` itself if it has failed.
 
-    With ``in_slot``, a task that has not ended stands for the tasks that it replaces.
+    The caller shows that task's last log lines, so tasks that never had a container are ignored. If ``in_slot`` is set
+    and ``key`` is a task that has not ended, all tasks of the same replica slot are searched.
     """
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()

@@ -1,4 +1,4 @@
-"""Formats Docker events as rows for the event list and the recent-events panels, and finds each event's object."""
+"""Formats Docker events as rows for the event list and the panels of recent events."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _ENDS = frozenset(
     | {"shutdown", "complete"}
 )
 _SHORT = {"health_status": "health", "updatestate": "update"}
-#: Maximum number of events scanned to fill a strip.
+#: Maximum number of events scanned to fill a panel of recent events.
 _LOOK_BACK = 1000
 _TASK_ID_SUFFIX = re.compile(r"(\.[a-z0-9]{4})[a-z0-9]{21}$")
 _SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
@@ -30,7 +30,7 @@ _SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
 #: Clock skew in seconds that is tolerated without a warning.
 MAX_CLOCK_SKEW = 2.0
 
-#: Columns of a strip by its width: time, node, type, object, action.
+#: Column widths (time, node, type, object, action) for wide, medium and narrow panels. 0 hides a column.
 _WIDE, _MIDDLE, _NARROW = (8, 10, 9, 20, 13), (8, 9, 0, 19, 12), (8, 0, 0, 19, 12)
 
 #: Object kinds by the engine's event type.
@@ -38,10 +38,11 @@ _KINDS = {kind.value: kind for kind in Kind if kind not in (Kind.STACK, Kind.PRO
 
 
 def event_key(event: Event) -> Key | None:
-    """Returns the key of the Docker object that an event is about.
+    """Returns the key (type and ID) of the Docker object that an event is about.
 
-    Returns ``None`` for unsupported object types, for the service of a relay service, which no list has, and for entries
-    that only mark a gap or reconnect in the event stream.
+    Returns ``None`` for unsupported object types, and for entries that only report missed events or a reconnect. Also
+    returns ``None`` for the temporary service that dnet-tui starts to reach nodes without SSH, because no list shows
+    that service.
     """
     kind = _KINDS.get(event.type)
     if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
@@ -70,7 +71,11 @@ def event_object(event: Event) -> str:
 
 
 def event_text(event: Event, snapshot: Snapshot) -> str:
-    """Returns an event's message. What a relay service's service is for is known only after its event."""
+    """Returns the message to display for a Docker event.
+
+    Events that create or remove dnet-tui's relay service (a temporary swarm service for reaching nodes without SSH) get
+    their message from ``snapshot``, because the service's details are not yet known when the event arrives.
+    """
     if event.action in ("create", "remove") and _is_of_link(event):
         return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
     return event.text
@@ -83,7 +88,10 @@ def short_event_text(event: Event, snapshot: Snapshot) -> str:
 
 
 def mark_text(event: Event, snapshot: Snapshot) -> str:
-    """Returns the message of a gap or reconnect. If that concerns another node, the message names it."""
+    """Returns the message of an event list entry that reports missed events or a reconnect of the event stream.
+
+    If the stream is not that of the engine that the user connected to, the message includes the node's name.
+    """
     node = event_node(event, snapshot) if event.node_id != snapshot.node_id else ""
     return f"{node}: {event.text}" if node and node not in event.text else event.text
 
@@ -148,11 +156,11 @@ def _is_of(event: Event, service_id: str) -> bool:
 
 
 def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
-    """Formats an event within ``width`` cells. The node and type are included only if they fit."""
+    """Formats a Docker event as one row of at most ``width`` columns. The node and type are shown only if they fit."""
     if event.source in (EventSource.GAP, EventSource.STREAM):
         return mark_line(event, ctx, width)
     time, node, kind, name, action = _WIDE if width >= 130 else _MIDDLE if width >= 90 else _NARROW
-    # Few spans, since each costs time all the way to the terminal, and every event moves all lines of a panel.
+    # Use few styled spans: each one adds rendering time, and every new event redraws all rows of the panel.
     origin = ((clock(event.at, ctx.now), time), (event_node(event, ctx.snapshot), node), (event.type, kind))
     row = (
         ("".join([f"{fit(text, size)}  " for text, size in origin if size]), "muted"),

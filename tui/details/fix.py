@@ -1,4 +1,4 @@
-"""Renders the result of a fix that was run on a node."""
+"""Renders the result of a shell command that was run on a node to fix a network problem."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Formats CPU, memory, network and disk usage as text and graphs, and names the peers of network traffic."""
+"""Formats CPU, memory, network and disk usage as text and graphs, and lists an object's network peers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 HIDDEN = "/proc is mounted with hidepid on the node, so only root can read them"
 #: Maximum width of a metric's graph, in cells.
 _GRAPH = 60
-#: Maximum number of peers named in each direction.
+#: Maximum number of inbound peers, and of outbound peers, that are listed by name.
 _MAX_PEERS = 6
 
 
@@ -68,7 +68,7 @@ def rate_line(value: float) -> Line:
 
 
 def metric_line(text: str, near_limit: bool, quiet: bool = False) -> Line:
-    """Styles a metric, with a warning symbol if it is near its limit."""
+    """Styles a metric's value: with a warning symbol if ``near_limit`` is set, otherwise dimmed if ``quiet`` is set."""
     return (bullet("look"), (text, "warn bold")) if near_limit else ((text, "muted" if quiet else ""),)
 
 
@@ -118,9 +118,9 @@ def _series(sheet: Sheet, name: str, values: Sequence[float], current: Line, top
 
 
 def sampling_summary(node: NodeLoad) -> str:
-    """Describes how often a node's load is sampled and at what CPU cost: ``every 2s, overhead 0.4 % of a core``.
+    """Describes how often a node's metrics are sampled and at what CPU cost: ``every 2s, overhead 0.4 % of a core``.
 
-    If a fallback collector (awk or ``docker stats``) is in use, the text includes its name.
+    If the metrics are collected with a fallback (awk or ``docker stats``), the text names the fallback.
     """
     by = {"awk": " via awk", "docker": " via docker stats"}.get(node.collector, "")
     return f"every {span(node.interval)}{by}, overhead {percent(node.cost)} of a core"
@@ -159,7 +159,10 @@ def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
 
 
 def traffic_block(sheet: Sheet, key: Key) -> None:
-    """Adds who connects to an object, and whom it connects to. Adds nothing until traffic has been sampled."""
+    """Adds the "Traffic" section to a detail pane: the inbound and outbound connections of the object ``key``.
+
+    Adds nothing until traffic has been sampled.
+    """
     traffic = sheet.ctx.traffic(key.kind is not Kind.SERVICE)
     if traffic is None:
         return

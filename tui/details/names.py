@@ -1,6 +1,6 @@
 """Renders the detail pane for a DNS name that was looked up from inside a container.
 
-It shows the answers, a suggested fix, and the tasks that the name stands for.
+The pane shows the DNS answers, a suggested fix, and the swarm tasks that the name should resolve to.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def state_symbol(state: NameState) -> Span:
 
 
 def resolved_text(row: NameComparison) -> str:
-    """Summarises the DNS answer: ``10.0.11.3``, ``7 addresses``, ``no such name``."""
+    """Summarises the result of a DNS lookup, such as ``10.0.11.3``, ``7 addresses`` or ``no such name``."""
     if not row.answers:
         return "no lookup yet"
     first = row.answers[0]

@@ -1,4 +1,8 @@
-"""Works out from the manager's data which nodes a command needs, so that the relay service starts on no others."""
+"""Determines which nodes a command has to connect to, using only the data that the swarm manager has.
+
+dnet-tui can then start its relay service (a temporary swarm service for reaching nodes without SSH) on those nodes
+only.
+"""
 
 from __future__ import annotations
 
@@ -8,14 +12,15 @@ from backends.model import Container, Kind, Snapshot, Task
 from backends.state.relations import node_of, relations
 from tui.details.objects import get, matches
 
-#: Length of the IDs that docker prints. A shorter prefix may match something else on another node, or be a name there.
+#: Length of the short IDs that docker prints. A shorter prefix could also match an ID or a name on another node.
 _SHORT_ID = 12
 
 
 def node_of_container(snapshot: Snapshot, name: str) -> str:
-    """Returns the node ID for a container's ID, or for the full name of a task's container, which ends in the task ID.
+    """Returns the ID of the node that has the container ``name``, or an empty string if that cannot be determined.
 
-    Empty for any other name, since every node may have a container with it.
+    ``name`` must be unique across the swarm: a container ID, or the full name of a task's container, which ends in the
+    task ID. Any other name is ambiguous, because every node could have a container with that name.
     """
     containers, tasks = snapshot.containers.values(), snapshot.tasks.values()
     node_ids = {one.node_id for one in containers if _is_id(name, one.id) or (one.task_id and one.name == name)}
@@ -30,14 +35,20 @@ def nodes_of_service(snapshot: Snapshot, service_id: str) -> frozenset[str]:
 
 
 def nodes_of_slot(snapshot: Snapshot, container: Container) -> frozenset[str]:
-    """Returns the IDs of the nodes on which a task's container, or one that replaces it, is running."""
+    """Returns the IDs of the nodes that are running the same service replica (slot) as ``container``.
+
+    If the container's task has been replaced, this is the node of the new task.
+    """
     slot = container.name.removesuffix(container.task_id)
     running = (task for task in relations(snapshot).tasks_of(container.service_id) if task.state == "running")
     return frozenset(task.node_id for task in running if _container_name(snapshot, task) == slot + task.id)
 
 
 def nodes_of(snapshot: Snapshot, names: Iterable[str]) -> frozenset[str] | None:
-    """Returns the IDs of the nodes that hold the named containers, tasks or services; ``None`` if it could be any."""
+    """Returns the IDs of the nodes that have the named containers, tasks or services.
+
+    Returns ``None`` if any of the names could refer to an object on any node.
+    """
     found = [_nodes_of_name(snapshot, name) for name in names]
     return None if None in found else frozenset(id for ids in found for id in ids or ())
 
@@ -48,7 +59,7 @@ def _nodes_of_name(snapshot: Snapshot, name: str) -> frozenset[str] | None:
     keys = matches(snapshot, name, (Kind.CONTAINER, Kind.TASK, Kind.SERVICE), _SHORT_ID)
     if len(keys) == 1 and keys[0].kind is Kind.SERVICE:
         return nodes_of_service(snapshot, keys[0].id)
-    # Another node may have a container with the name of a standalone one.
+    # The name of a standalone container is not unique: another node may have a container with the same name.
     of_tasks = all(key.kind is Kind.TASK or getattr(get(snapshot, key), "task_id", "") for key in keys)
     return frozenset(node_of(snapshot, key) for key in keys) if keys and of_tasks else None
 

@@ -19,7 +19,7 @@ from tui.text.ago import age, ago, duration, size
 from tui.text.span import Line, line, muted, plain
 from tui.text.symbols import gauge, health_state, sym
 
-#: Tasks shown in a pane; the describe page shows all.
+#: Maximum number of tasks in the detail pane. The full-screen view shows all of them.
 _TASKS = 12
 
 
@@ -66,7 +66,7 @@ def tasks_known(snapshot: Snapshot) -> bool:
 
 
 def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Builds a node's detail view; ``full`` selects the longer version for the describe page."""
+    """Builds a node's detail pane, or the longer full-screen view if ``full`` is set."""
     sheet = Sheet(ctx, cells, full=full)
     h = node_health(node)
     since = (

@@ -1,4 +1,4 @@
-"""Looks up snapshot objects by key, name or ID prefix."""
+"""Looks up Docker objects in the cluster state (``Snapshot``) by key, name or ID prefix."""
 
 from __future__ import annotations
 
@@ -15,12 +15,16 @@ from tui.text.spelling import nearest
 
 #: Minimum length of an ID prefix.
 _SHORTEST_ID = 4
-#: Kinds that only a node's own engine may know.
+#: Types of objects that can be local to a node, and therefore unknown to the managers.
 NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 
 
 class MaybeElsewhere(str):
-    """An error message about an object that connecting to the other nodes may find. The ``:`` line then does that."""
+    """A "not found" error message for an object that may exist on a node that dnet-tui is not connected to.
+
+    When a command typed at the ``:`` prompt fails with this type of message, the prompt tries to connect to those
+    nodes.
+    """
 
     mistyped: bool
     """Whether the message suggests a similar name."""
@@ -38,7 +42,7 @@ class MaybeElsewhere(str):
 
 
 def message_of(error: ValueError) -> str:
-    """Like ``str(error)``, but a ``MaybeElsewhere`` stays one."""
+    """Returns an error's message. Unlike ``str(error)``, this preserves the ``str`` subclass ``MaybeElsewhere``."""
     return next((arg for arg in error.args if isinstance(arg, MaybeElsewhere)), str(error))
 
 
@@ -55,7 +59,10 @@ def get(snapshot: Snapshot, key: Key) -> Value | None:
 
 
 def vanished(keys: Iterable[Key], snapshot: Snapshot, before: Snapshot) -> str:
-    """Returns the names of the objects that are in ``before`` but not in ``snapshot``, as text; empty if none."""
+    """Returns the names of those objects in ``keys`` that exist in ``before`` but no longer in ``snapshot``.
+
+    The names are joined into one text, which is empty if no object was removed.
+    """
     return listing(
         [name_of(before, key) for key in keys if get(before, key) is not None and get(snapshot, key) is None]
     )
@@ -176,7 +183,10 @@ def format_kinds(kinds: Iterable[Kind]) -> str:
 
 
 def is_connected(snapshot: Snapshot, node_id: str) -> bool:
-    """Returns whether a node's engine is connected. Always true for the engine that the session was opened on."""
+    """Returns whether dnet-tui is connected to a node's engine.
+
+    Always true for the engine that dnet-tui connected to first.
+    """
     if node_id in ("", snapshot.node_id):
         return True
     link = snapshot.links.get(node_id)
@@ -184,7 +194,7 @@ def is_connected(snapshot: Snapshot, node_id: str) -> bool:
 
 
 def unreached_nodes(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the nodes that are up, and that were tried but have never been connected."""
+    """Returns the IDs of the nodes that are up, but that dnet-tui has tried and not yet managed to connect to."""
     nodes = (snapshot.nodes.get(id) for id, link in snapshot.links.items() if link.state not in ("live", "stale"))
     return [node.id for node in nodes if node is not None and node.state != "down" and node.id != snapshot.node_id]
 

@@ -45,7 +45,7 @@ def group_label(number: int) -> str:
 
 
 def output_lines(result: ExecResult) -> list[str]:
-    """Returns a command's stdout and then its stderr as lines, with control characters made harmless."""
+    """Returns the lines of a command's stdout and then its stderr, with terminal control characters neutralised."""
     rows = [clean(text) for text in result.stdout.decode("utf-8", "replace").splitlines()]
     rows += [f"2> {clean(text)}" for text in result.stderr.decode("utf-8", "replace").splitlines()]
     if result.problem:
@@ -82,9 +82,9 @@ def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
 
 
 def executed_results(results: Sequence[ExecResult]) -> list[ExecResult]:
-    """Returns the results without those where the command never ran, such as on an unreachable node.
+    """Filters out the results of commands that never ran, for example because the node was unreachable.
 
-    Otherwise, when the outputs are compared, the missing output would count as a difference.
+    Their empty output would otherwise count as a difference when the outputs are compared.
     """
     return [result for result in results if result.code is not None or result.stdout or result.stderr]
 

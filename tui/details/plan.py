@@ -30,7 +30,7 @@ from tui.text.symbols import bullet, sym
 LABEL_WIDTH = 12
 #: Minimum width for tables with all of their columns.
 FULL_TABLE_WIDTH = 90
-#: Maximum rows of a warning or fact about a stack, which may list many services or end with a command.
+#: Maximum number of rows for one message about a stack. Such messages may list many services or end with a command.
 _STACK_ROWS = 20
 
 
@@ -61,7 +61,10 @@ def plan_rows(plan: Plan, cells: int, *, with_command: bool = True) -> list[Line
 
 
 def _listed_below(plan: Plan, cells: int) -> list[Line]:
-    """Counts the notes and variables of a Compose project, since their lists may need scrolling."""
+    """Renders a line such as ``Listed below: 2 keys without effect, 3 variables`` for the preview of a stack deploy.
+
+    The lists of Compose file keys and variables are at the end of the preview, where the user may not scroll to.
+    """
     translated = sum(note.translated for note in plan.file_notes)
     counts = (
         (len(plan.file_notes) - translated, "key", " without effect"),
@@ -73,7 +76,7 @@ def _listed_below(plan: Plan, cells: int) -> list[Line]:
 
 
 def _file_notes(title: str, notes: Sequence[FileNote], cells: int) -> list[Line]:
-    """Lists keys of Compose files by file and line."""
+    """Renders a section of notes about keys in Compose files, such as keys that Swarm ignores, by file and line."""
     out = section(title, plural(len(notes), "key"), cells) if notes else []
     paths = list(dict.fromkeys(note.file.path for note in notes if note.file is not None))
     names = [os.path.basename(path) for path in paths]
@@ -157,7 +160,7 @@ def _changes(values: Sequence[ChangedValue], cells: int) -> list[Line]:
     return [*out, *_value_grid(("SETTING", "FROM → TO", "TASKS"), rows, cells)]
 
 
-#: The cells of a row, and a line of the whole width below it.
+#: A table row: its cells, and an optional full-width line of text to show below them.
 _Row = tuple[tuple[str | Line, ...], str]
 
 
@@ -280,7 +283,7 @@ def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
     writes = [step for step in steps if not step.reads]
     out: list[Line] = []
     if reads:
-        out += section("Read", "", cells)
+        out += section("Already read", "", cells)
         out += [cut_line(line(("GET    ", "muted"), step.path), cells) for step in reads]
     out += section("Requests to send, in order" if writes else "No requests to send", "", cells)
     for step in writes:

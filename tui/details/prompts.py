@@ -1,4 +1,7 @@
-"""Live previews in the scale and image dialogs: capacity for more tasks, tasks that would stop, image tags."""
+"""Renders the live previews in the dialogs that scale a service or change its image.
+
+They show the capacity for more tasks, the tasks that would stop, and suggested image tags.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from tui.text.fit import cut_line, wrap
 from tui.text.span import Line, Span, line
 from tui.text.symbols import sym
 
-#: Cells from the start of a label to its value.
+#: Width of the label column, in characters.
 LABEL = 10
 #: Maximum rows per message.
 _ROWS = 2

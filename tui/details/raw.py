@@ -101,7 +101,7 @@ def _row(text: str, names: dict[str, str], now: float) -> Line:
 
 def as_yaml(document: Json) -> str:
     """Serialises the document as YAML, preserving the engine's key order."""
-    import yaml  # 25 ms: only when somebody asks for it
+    import yaml  # imported on demand, because the import takes 25 ms
 
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     text: str = yaml.dump(

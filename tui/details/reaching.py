@@ -1,4 +1,7 @@
-"""Renders the ways to reach the nodes that SSH does not, and the list of their unknown host keys."""
+"""Renders the dialogs about nodes that SSH cannot reach: other ways to connect, and unknown SSH host keys.
+
+One of the ways is dnet-tui's relay service, a temporary swarm service that gives it root access to a node.
+"""
 
 from __future__ import annotations
 
@@ -22,30 +25,36 @@ if TYPE_CHECKING:
     from backends.access.swarm_link import RelayPlan
 
 _Group = TypeVar("_Group", bound=Hashable)
-#: Number of names in a row, and of rows of one kind, above the choices. The complete lists follow the choices.
+#: Maximum number of node names per row, and of rows per list. The complete lists are shown below the options.
 _NAMES, _GROUPS = 4, 3
-_TRYING = "SSH is still being tried; not included"
+_TRYING = "still trying SSH; the relay service will not start there yet"
 
 
 class Choices(Struct, frozen=True, kw_only=True):
-    """What the user is asked about. It does not change while the question is on screen."""
+    """The contents of the dialog that asks the user how to connect to nodes that SSH cannot reach.
+
+    The contents do not change while the dialog is open.
+    """
 
     obstacles: Mapping[str, SshObstacle | None]
-    """By node ID; ``None`` for a node on which SSH is still being tried."""
+    """Maps each node's ID to the reason why SSH failed, or to ``None`` if SSH is still trying to connect."""
     plans: tuple[RelayPlan, ...] = ()
     refusal: str = ""
-    """Why the relay service is not offered."""
+    """Why the dialog does not offer the relay service (a temporary swarm service for reaching nodes without SSH)."""
     relay_image: str = ""
     journaled: bool = True
-    """False if the journal cannot be written."""
+    """False if dnet-tui cannot write its journal, the file in which it records the changes that it makes."""
     confirmation: str = ""
-    """The name that must be typed, in production. Letters then do not choose."""
+    """The name that the user must type to confirm, if the cluster is marked as production.
+
+    The dialog's single-letter shortcuts are then disabled.
+    """
     helpers: bool = False
-    """Whether the consent also covers the helper containers of network tests."""
+    """Whether the user is also asked to allow root helper containers, for metrics and network tests, on every node."""
     command: str = ""
-    """The command that starts dnet-tui on the user's own machine; empty if it runs there already."""
+    """The command that starts dnet-tui on the user's own machine; empty if dnet-tui is already running there."""
     again: bool = False
-    """Whether SSH has just been tried at the user's request."""
+    """True if the user has just retried SSH, and it failed again."""
 
     @property
     def servable(self) -> tuple[RelayPlan, ...]:
@@ -61,7 +70,10 @@ def _grouped(ctx: RenderContext, pairs: Iterable[tuple[_Group, str]]) -> dict[_G
 
 
 def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders the nodes and the ways to reach them. However many nodes there are, the consent text comes early."""
+    """Renders the dialog that lists the nodes that SSH cannot reach, and the options for connecting to them.
+
+    Long node lists are shortened, and repeated in full at the end, so that the security warning stays near the top.
+    """
     sheet = Sheet(ctx, cells)
     reasons = _grouped(ctx, ((one.reason if one else _TRYING, id) for id, one in choices.obstacles.items()))
     pulls = _grouped(ctx, ((plan.image, plan.node_id) for plan in choices.servable if plan.may_pull))
@@ -94,7 +106,11 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
     if choices.command:
         choice("c", "Start from your own machine", "" if choices.confirmation else " (copies the command)")
         sheet.text(choices.command, indent=3)
-    for title, groups in (("Nodes", reasons), ("May pull", pulls), ("Not served", unserved)):
+    for title, groups in (
+        ("Nodes", reasons),
+        ("Images that may be pulled", pulls),
+        ("Not reachable through the relay", unserved),
+    ):
         if len(groups) > (1 if groups is pulls else _GROUPS) or any(len(names) > _NAMES for names in groups.values()):
             sheet.head(title)
             for text, names in groups.items():
@@ -106,31 +122,31 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
     snapshot = sheet.ctx.snapshot
     names = sorted(snapshot.node_name(plan.node_id) for plan in choices.servable)
     sheet.text(
-        "Starts a temporary service ",
+        "Starts dnet-tui's relay service ",
         ("with root rights", "warn bold"),
-        f" on {listing(names, _NAMES)}, also on nodes that join or become available later, and a helper container on ",
+        f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a relay container on ",
         f"{snapshot.node_name(snapshot.node_id)}. This ",
         ("bypasses their SSH rules and login records", "warn bold"),
-        ". It ends with dnet-tui, ",
+        ". It stops when you quit, ",
         "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
         " Metrics and network tests may run root helper containers ",
         "on any node." if choices.helpers else "on those nodes.",
         indent=3,
     )
-    later = f" Later nodes may pull {choices.relay_image}." if choices.relay_image not in ("", *pulls) else ""
+    later = f" Nodes added later may pull {choices.relay_image}." if choices.relay_image not in ("", *pulls) else ""
     if not pulls:
         sheet.text(("Pulls nothing now." if later else "Pulls nothing.", "strong bold"), later, indent=3)
         return
     (image, where), *others = pulls.items()
-    text = f" {image} on {listing(where, _NAMES)}, and move its tag."
+    text = f" {image} on {listing(where, _NAMES)}; the local tag may then point to a newer image."
     if others:
         count = plural(sum(map(len, pulls.values())), "node")
-        text = f" {len(pulls)} images on {count}, and move their tags (listed below)."
+        text = f" {len(pulls)} images on {count} (listed below); the local tags may then point to newer images."
     sheet.text(("May pull", "warn bold"), text, later, indent=3)
 
 
 def missing_key_rows(obstacles: Mapping[str, SshObstacle], ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders the step that gives the user a key for the nodes, and the way without one."""
+    """Renders instructions for a user who has no SSH key for the nodes: provide a key, or else use a password."""
     sheet = Sheet(ctx, cells)
     for obstacle, names in _grouped(ctx, ((one, id) for id, one in obstacles.items())).items():
         sheet.text(bullet("look"), (listing(names, _NAMES), "strong"), f": {obstacle.reason}", hang=2)

@@ -26,7 +26,7 @@ from tui.text.fit import image_line, width, wrap, wrapped
 from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, histogram, sym
 
-#: Replicas shown in a pane; the describe page shows all.
+#: Maximum number of replicas in the detail pane. The full-screen view shows all of them.
 _REPLICAS = 12
 _UPDATE_STATES = {
     "updating": "running",
@@ -300,7 +300,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         f"{n.name} {', '.join(n.subnets)}" + (f", vip {vips[n.id]}" if n.id in vips else "") for n in networks
     ]
     if width("; ".join(network_texts)) > cells - 10:
-        # All networks without subnets are more useful than a few with them.
+        # Omit the subnets, so that more of the network names fit.
         network_texts = [n.name + (f" {vips[n.id]}" if n.id in vips else "") for n in networks]
     rows.append(one_row("networks", "; ".join(network_texts) or NONE, cells=cells))
     others = [r.service.name for r in related.reaches(service)]
@@ -314,7 +314,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     else:
         rows.append(one_row("image", image_line(short_image(service.image)), cells=cells))
     if others:
-        # Services on the same networks take the rows that are left.
+        # Use the remaining rows to list the services that share a network with this one.
         named = wrap(listing(others, max_items=6), cells - 10, limit=max(1, 6 - len(rows)))
         rows[below:below] = [
             one_row("" if number else "shared by", part, cells=cells) for number, part in enumerate(named)

@@ -17,7 +17,7 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import health_state, sym
 
-#: Cells from the start of a label to its value.
+#: Width of the label column, in characters.
 LABEL = 11
 #: Minimum width of a grid column.
 _MIN_COLUMN_WIDTH = 5
@@ -72,7 +72,7 @@ class Sheet:
         self.rows.append((*fit(((title, "strong bold"),), room), *((("  ", ""), *tail) if line_width(tail) else ())))
 
     def gap(self) -> None:
-        """Adds a blank row unless the last one is blank."""
+        """Adds a blank row, unless there are no rows yet or the last row is already blank."""
         if self.rows and self.rows[-1] != BLANK:
             self.rows.append(BLANK)
 
@@ -83,7 +83,7 @@ class Sheet:
             self.rows.append((*pad, *part))
 
     def note(self, text: str, indent: int = 0, hang: int = 0) -> None:
-        """Adds muted text."""
+        """Adds wrapped text in a dimmed style."""
         self.text((text, "muted"), indent=indent, hang=hang)
 
     def section(self, title: str, *paragraphs: str | Line, right: str | Line = "", hang: int = 0) -> None:
@@ -94,7 +94,7 @@ class Sheet:
                 self.text(paragraph, hang=hang)
 
     def quote(self, title: str, text: str, style: str = "", right: str = "") -> None:
-        """Adds a heading and ``verbatim`` text, unless the text is empty."""
+        """Adds a heading followed by unabridged text, such as an error message. Does nothing if ``text`` is empty."""
         if text:
             self.head(title, right)
             self.verbatim(text, style)
@@ -109,14 +109,14 @@ class Sheet:
     ) -> None:
         """Adds a table as a new section.
 
-        ``aligns`` and ``cuts`` (where to truncate) take one letter per column: ``"lr"`` means left, then right.
-        ``cuts`` also accepts ``m`` for middle.
+        ``aligns`` has one letter per column: ``l`` to align it left, ``r`` to align it right. ``cuts`` also has one
+        letter per column, which says where to truncate long text: ``l`` (left), ``m`` (middle) or ``r`` (right).
         """
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
     def first(self, items: Sequence[T], limit: int) -> Sequence[T]:
-        """Returns the first ``limit`` items for a pane, or all of them for the full-screen view."""
+        """Returns the first ``limit`` items, or all items if this text is for the full-screen view (``self.full``)."""
         return items if self.full else items[:limit]
 
     def more(self, count: int) -> None:
@@ -145,16 +145,20 @@ class Sheet:
             self.rows += command_lines(command, self.cells)
 
     def detail(self, title: str, compact: Iterable[Line], command: str) -> Detail:
-        """Ends the text with the equivalent ``command``, and returns the pane."""
+        """Adds an "Equivalent command" section with ``command``, and returns the finished detail pane.
+
+        ``compact`` is the short version of the text, for small terminals.
+        """
         self.command(command)
         return Detail(title, self.lines, tuple(compact), command)
 
     def recreating_detail(self, title: str, compact: Iterable[Line], key: Key, start: str) -> Detail:
-        """Ends the text with the docker command that would recreate the object ``key``, and returns the pane.
+        """Adds the docker command that would recreate the object ``key``, and returns the finished detail pane.
 
-        Until the command has loaded, ``start`` is shown as a placeholder, such as ``docker run``.
+        The command is loaded in the background. Until then, only its first words are shown: ``start``, such as ``docker
+        run``.
         """
-        if self.ctx.replay:  # the command is built from docker inspect
+        if self.ctx.replay:  # the command needs docker inspect, which a replay cannot run
             return self.detail(title, compact, "")
         command, note = self.ctx.commands.get(key, ("", ""))
         self.command(command or f"{start} …")
@@ -203,7 +207,7 @@ def grid(
 
 
 def spaced(*parts: str | Span | Line, gap: int = 3) -> Line:
-    """Joins the non-empty parts, ``gap`` cells apart."""
+    """Joins the non-empty pieces of styled text into one line, separated by ``gap`` spaces."""
     out: list[Span] = []
     for part in parts:
         row = line(part)
@@ -222,7 +226,7 @@ def hanging_rows(mark: Span, text: str, cells: int, style: str = "", *, limit: i
 
 
 def labelled(label: str, value: str | Line) -> Line:
-    """Formats a muted label followed by a space and ``value``; empty if ``value`` is."""
+    """Formats a dimmed label followed by a space and ``value``. Returns an empty line if ``value`` is empty."""
     return line((f"{label} ", "muted"), value) if value else ()
 
 

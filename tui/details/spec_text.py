@@ -81,7 +81,10 @@ def capabilities(owner: ContainerDetail | Service) -> str:
 
 
 def format_healthcheck(healthcheck: Healthcheck | None) -> Line:
-    """Formats a service's health check, such as ``curl -f http://localhost   every 30 s``, or notes its absence."""
+    """Formats a service's health check, such as ``curl -f http://localhost   every 30 s``.
+
+    If the service defines no health check or disables it, the text says so.
+    """
     if healthcheck is None or not healthcheck.test:
         return line(("from the image, if any", "muted"))
     if healthcheck.test[0] == "NONE":

@@ -62,7 +62,7 @@ def question_title(question: Question, ctx: RenderContext) -> str:
 def secret_rows(
     question: Question, ctx: RenderContext, cells: int, edit: LineEdit, *, shown: bool, active: bool
 ) -> list[Line]:
-    """Renders an SSH prompt, such as for a password: the host, the input line, and how long the answer is kept."""
+    """Renders an SSH prompt, such as for a password: the host, the input field, and how long the input is cached."""
     sheet = Sheet(ctx, cells, label=LABEL)
     nodes = waiting_nodes(question, ctx)
     sheet.rows.append(BLANK)
@@ -212,11 +212,14 @@ def known_key_rows(node: Node, access_status: NodeAccessStatus | None, ctx: Rend
     sheet.rows.append(BLANK)
     report = access_status.link if access_status is not None else None
     if access_status is not None and access_status.relay is not None:
-        sheet.text(f"{node.name} uses the relay service, not its own SSH server.")
+        sheet.text(f"{node.name} is connected through dnet-tui's relay service, not its own SSH server.")
         sheet.gap()
         _fingerprint(sheet, "fingerprint", access_status.relay.fingerprint or "not received yet")
         sheet.gap()
-        sheet.note("The link's task makes this key for one run, and the managers report it. It is not in known_hosts.")
+        sheet.note(
+            "The relay task generates this temporary host key when it starts, and dnet-tui reads it through the "
+            "managers. It is not in known_hosts."
+        )
         return list(sheet.lines)
     if access_status is None or report is None:
         sheet.text(f"{node.name} has never been connected, so its host key is unknown.")

@@ -15,7 +15,7 @@ from tui.text.ago import ago, plural, size
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 
-#: Users shown in a pane; the describe page shows all.
+#: Maximum number of services, and of containers, in the detail pane. The full-screen view shows all of them.
 _USERS = 12
 
 
@@ -94,7 +94,7 @@ def image_detail(image: Image, ctx: RenderContext, cells: int, *, full: bool = F
     sheet.fact("size", size(image.size))
     sheet.fact("created", ago(image.created, ctx.now))
     sheet.fact("id", image.image_id if full else image.image_id.removeprefix("sha256:")[:24])
-    sheet.facts("tags", image.tags or [muted("none: its tag moved to another image")])
+    sheet.facts("tags", image.tags or [muted("none: its tag now points to another image")])
     sheet.facts("digests", map(muted, image.digests))
     _users(sheet, image.key)
     sheet.section("Labels", *pairs(image.labels), hang=2)

@@ -1,4 +1,4 @@
-"""Detail view of a task: its state, its error with an explanation, its addresses, and its predecessors."""
+"""Renders the detail pane of a swarm task: its state, error and explanation, addresses, and the tasks it replaced."""
 
 from __future__ import annotations
 
@@ -19,12 +19,14 @@ from tui.text.fit import image_line, wrapped
 from tui.text.span import Line, line
 from tui.text.symbols import health_state
 
-#: Past tasks of the slot shown in a pane.
+#: Maximum number of earlier tasks of the same slot in the detail pane.
 _PAST = 6
 
 
 def task_state(task: Task, ctx: RenderContext) -> str:
-    """Returns the state to display for a task: usually Swarm's own, but ``waiting`` during the restart delay."""
+    """Returns the state to display for a task. This is usually Swarm's task state, but ``waiting`` during a restart
+    delay.
+    """
     if task.desired_state == "ready" and task.state in BEFORE_RUNNING:
         return "waiting"
     return task_word(task, ctx.snapshot.nodes.get(task.node_id))

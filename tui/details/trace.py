@@ -26,7 +26,10 @@ _MAX_OTHER_PATHS = 12
 
 
 def trace_lines(report: TraceReport, ctx: RenderContext, cells: int, fix_key: str = "") -> Sequence[Line]:
-    """Renders a report. ``fix_key`` is the key that runs its fix, if that is allowed."""
+    """Renders the result of a connectivity test: the verdict, the cause of a failure, its fix, and each hop.
+
+    ``fix_key`` is the keyboard shortcut that runs the fix; empty if running it is not allowed.
+    """
     sheet, fault = Sheet(ctx, cells, label=_LABEL), report.fault
     sign, style, label = _VERDICTS[report.verdict]
     sheet.text((f"{sym(sign)} {label}", f"{style} bold"), "  ", (report.message, "strong bold"), hang=2)
@@ -60,7 +63,10 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int, fix_key: st
 
 
 def fixable(report: TraceReport) -> NetworkFault | None:
-    """Returns the fault whose fix the page's keys act on: the cause or, if there is none, the first remark with one."""
+    """Returns the network problem whose fix the user can copy or run from the result of a connectivity test.
+
+    This is the cause of the failure, if one was found. Otherwise, it is the first additional warning that has a fix.
+    """
     return report.fault or next((one for one in report.remarks if one.fix), None)
 
 

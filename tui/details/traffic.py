@@ -34,7 +34,7 @@ _VIA_LABELS = {
     Via.HOST: "host port",
     Via.BRIDGE: "local bridge",
 }
-#: Idle neighbours are listed only up to this count; maximum rows of a list in a description.
+#: Maximum number of reachable services without traffic to list, and maximum number of rows per list in the detail pane.
 _MAX_IDLE, _MAX_ROWS = 8, 6
 
 # Endpoints
@@ -60,7 +60,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
     """The heading of the row's section with its sort position, such as ``(0, "Inbound")``; empty for no section."""
     flow: Flow
     peer: FlowEndpoint
-    """The peer that actions on this row, such as opening logs, apply to."""
+    """The end of the connection that actions on this row apply to, for example the service whose logs are opened."""
     via_text: str = ""
     fault: bool = False
 
@@ -192,7 +192,10 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
-    """Adds a client's connections to a server to the detail pane. Returns a summary for small panes."""
+    """Adds the details of one client's connections to one server to the detail pane.
+
+    Returns the connection counts per client task and per server task as (label, text) pairs, for small terminals.
+    """
     sign = bullet("ok") if flow.now else bullet("ended")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
     sheet.fact("last 5 min", plural(flow.recent, "connection"))

@@ -127,7 +127,7 @@ def _settings(engine: EngineInfo) -> Iterator[UnusualSetting]:
     if engine.rootless and in_swarm:
         yield UnusualSetting("rootless mode", "no support for overlay networks", "run the engine as root for a swarm")
     if engine.api_version and _number(engine.api_version) < (1, 44):
-        why = "an old engine: newer clients will refuse it"
+        why = "the engine is old: newer clients refuse to connect to it"
         yield UnusualSetting(f"API {engine.api_version}", why, "upgrade to engine 25 or later (API 1.44)", False)
     if engine.cgroup_version == "1":
         why = "newer engines and OSes are dropping cgroups v1"

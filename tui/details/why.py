@@ -1,4 +1,4 @@
-"""The "why" page (key ``w``): why a task is pending, checked node by node, or why it is failing."""
+"""Renders the page that explains why a task is pending (checked node by node) or why it is failing."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tui.text.span import Line, line, muted
 from tui.text.symbols import bullet, health_state, sym
 
 _TITLES = {"availability": "AVAIL"}
-#: Minimum and maximum width of a test's column.
+#: Minimum and maximum width of the column for one scheduling requirement.
 _MIN_TEST_WIDTH, _MAX_TEST_WIDTH = 5, 14
 #: Errors of a container that was created, but whose process never started.
 _NOT_STARTED = re.compile(r"starting container failed|OCI runtime create failed|failed to create (shim )?task")

@@ -18,14 +18,14 @@ if TYPE_CHECKING:
     from backends.access.swarm_link import RelayStatus
     from backends.access.target import SshTarget
 
-#: What a node is waiting for, by kind of prompt.
+#: Display text for the input that an SSH login is waiting for, by kind of prompt.
 _AWAITED = {
     "passphrase": "a passphrase",
     "password": "a password",
     "prompt": "your SSH input",
     "host key": "host key approval",
 }
-#: Display text for each refusal; subclasses come before their base class.
+#: Display text for each error that rejects a connection. Subclasses must come before their base class.
 _REFUSALS = (
     (errors.HostKeyChanged, "host key changed"),
     (errors.HostKeyRevoked, "host key revoked"),
@@ -43,7 +43,7 @@ _ENGINE_ACCESS = {
 
 
 def is_blocked(node_id: str, ctx: RenderContext) -> bool:
-    """Returns whether a node is up, SSH does not reach it, and the user has yet to choose another way."""
+    """Returns whether a node is up but unreachable over SSH, and the user has not yet chosen how to connect to it."""
     status, node = ctx.access_status.get(node_id), ctx.snapshot.nodes.get(node_id)
     if status is None or status.obstacle is None or status.relay is not None:
         return False
@@ -55,12 +55,19 @@ def blocked_nodes(ctx: RenderContext) -> list[str]:
 
 
 def linked_nodes(ctx: RenderContext) -> list[str]:
-    """Returns the IDs of the nodes that use the relay service, or are trying to."""
+    """Returns the IDs of the nodes that use, or are trying to use, dnet-tui's relay service.
+
+    The relay service is a temporary swarm service for reaching nodes without SSH.
+    """
     return [node_id for node_id, status in ctx.access_status.items() if status.relay is not None]
 
 
 def link_summary(ctx: RenderContext, *, short: bool = False) -> str:
-    """Returns a text such as ``relay service to 2 of 3 nodes`` or ``relay 2/3``; empty if no node uses the link."""
+    """Returns a text such as ``relay service to 2 of 3 nodes``, or ``relay 2/3`` with ``short``.
+
+    The relay service is the temporary swarm service that dnet-tui starts to reach nodes without SSH. The text is empty
+    if no node uses it.
+    """
     phases = [status.relay.phase for status in ctx.access_status.values() if status.relay is not None]
     if not phases:
         return ""
@@ -69,17 +76,21 @@ def link_summary(ctx: RenderContext, *, short: bool = False) -> str:
 
 
 def held_questions(ctx: RenderContext) -> set[Question]:
-    """Returns the host key and password prompts that are not shown until the user chooses SSH."""
+    """Returns the pending SSH prompts (host key, password) that must not be shown yet.
+
+    They belong to nodes that SSH could not reach without user input. The prompts stay hidden until the user chooses SSH
+    for those nodes, rather than dnet-tui's relay service (a temporary swarm service).
+    """
     node_ids = (*blocked_nodes(ctx), *linked_nodes(ctx)) if ctx.ssh_prompts else ()
     asked = (question_of(ctx.access_status[node_id], ctx) for node_id in node_ids)
     return {question for question in asked if question is not None}
 
 
 def access_line(node: Node, ctx: RenderContext) -> Line:
-    """Returns a node's connection status.
+    """Formats the status of dnet-tui's connection to a node.
 
     Examples: ``● this engine``, ``● ssh deploy``, ``● ssh via manager-1``, ``✗ host key changed``, ``? no response,
-    6m``, ``◐ connecting``, ``▲ needs a passphrase``, ``● swarm, overlay``.
+    6m``, ``◐ connecting``, ``▲ needs a passphrase``, ``● relay, overlay``.
     """
     if node.id == ctx.snapshot.node_id:
         return state("ready", "this engine")
@@ -100,13 +111,13 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def _relay_line(link: Link, relay: RelayStatus, ctx: RenderContext) -> Line:
-    label = "swarm, overlay" if relay.route == "overlay" else "swarm"
+    label = "relay, overlay" if relay.route == "overlay" else "relay"
     if relay.phase == "failed":
-        return state("unreachable", f"swarm: {relay.reason or 'failed'}")
+        return state("unreachable", f"relay: {relay.reason or 'failed'}")
     if link.state is LinkState.LIVE:
         return state("ready", label)
     if link.state is LinkState.STALE:
-        return state("unknown", f"swarm, no response, {age(link.fresh or link.since, ctx.now)}")
+        return state("unknown", f"relay, no response, {age(link.fresh or link.since, ctx.now)}")
     return state("connecting", f"{label}, starting")
 
 
@@ -132,7 +143,7 @@ def access_text(node: Node, ctx: RenderContext) -> str:
 
 
 def access_problem_line(link: Link, access_status: NodeAccessStatus | None, ctx: RenderContext) -> Line:
-    """Returns why a node is unreachable, short enough for a column."""
+    """Returns the reason why a node is unreachable, as a text that is short enough for a table cell."""
     problem = access_status.problem if access_status is not None else None
     for error, text in _REFUSALS:
         if isinstance(problem, error):
@@ -159,7 +170,7 @@ def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Q
     if access_status is None:
         return None
     if access_status.relay is not None:
-        targets = access_status.targets  # SSH is tried as well while the relay service has failed
+        targets = access_status.targets  # SSH is also tried if the relay service has failed
     elif access_status.link is not None and _phase(access_status) == "asking":
         targets = (access_status.link.target,)
     else:
@@ -215,7 +226,7 @@ def host_label(host: str, ctx: RenderContext) -> str:
     return next((n.name for n in ctx.snapshot.nodes.values() if host in (n.address, n.hostname)), host)
 
 
-# -- a row below a list ---------------------------------------------------------------------------------
+# -- notices below a list -------------------------------------------------------------------------------
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
@@ -236,7 +247,7 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
     if access_status is not None and access_status.relay is not None and link.state is not LinkState.STALE:
         if access_status.relay.phase != "failed":
             return 3, row("changing", "starting the relay service"), ()
-        return 1, row("fail", f"no relay service: {access_status.relay.reason or problem}"), ctx.key_hint("t", "retry")
+        return 1, row("fail", f"relay failed: {access_status.relay.reason or problem}"), ctx.key_hint("t", "retry")
     obstacle = access_status.obstacle if access_status is not None and is_blocked(node.id, ctx) else None
     if obstacle is not None and not isinstance(problem, errors.HostKeyChanged):
         return 0, row("look", f"not connected: {obstacle.reason}"), ctx.key_hint("A", "connect")
@@ -251,7 +262,7 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
     if link.state is LinkState.STALE:
         when = link.fresh or link.since
         verb = "is" if cached.startswith("1 ") else "are"
-        old = f" Its {cached}, as of {clock(when, ctx.now)}, {verb} dimmed." if cached else ""
+        old = f" Its {cached} {verb} shown as of {clock(when, ctx.now)}." if cached else ""
         since = duration(int(max(0.0, ctx.now - when)))
         return 2, row("unknown", f"no response for {since}.{old}"), () if ctx.replay else ctx.key_hint("t", "retry now")
     why = _as_clause(str(problem or link.problem) or "no response")
@@ -259,14 +270,18 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
 
 
 def link_notes(ctx: RenderContext, *, linked: bool = False) -> list[Line]:
-    """Returns a row that names the key for nodes that SSH does not reach; with ``linked``, one for the relay service."""
+    """Returns a notice that says how many nodes SSH cannot reach, and which key to press to connect to them.
+
+    With ``linked``, another notice says how many nodes are reached through dnet-tui's relay service (a temporary swarm
+    service). Notices that do not apply are omitted.
+    """
     rows: list[Line] = []
     if blocked := len(blocked_nodes(ctx)):
         rows.append(
             line(bullet("look"), f"SSH does not reach {plural(blocked, 'node')}   ", ctx.key_hint("A", "connect"))
         )
     if linked and (summary := link_summary(ctx)):
-        rows.append(line(bullet("ok"), f"{summary}, with root rights   ", ctx.key_hint("D", "end")))
+        rows.append(line(bullet("ok"), f"{summary}, with root rights   ", ctx.key_hint("D", "stop")))
     return rows
 
 
@@ -280,7 +295,7 @@ def _as_clause(text: str) -> str:
     return clause.removesuffix(".")
 
 
-# -- the block of a detail ------------------------------------------------------------------------------
+# -- the "Connection" section of the detail pane --------------------------------------------------------
 
 
 def access_block(sheet: Sheet, node: Node) -> None:
@@ -313,13 +328,13 @@ def access_block(sheet: Sheet, node: Node) -> None:
 
 
 def _relay(sheet: Sheet, node: Node, access_status: NodeAccessStatus, relay: RelayStatus) -> None:
-    sheet.fact("link", access_line(node, sheet.ctx))
+    sheet.fact("access", access_line(node, sheet.ctx))
     if access_status.problem is not None:
         sheet.fact("why", str(access_status.problem))
         sheet.fact("fix", access_status.problem.hint)
     sheet.fact("route", relay.route or "")
     sheet.fact("service", relay.service)
-    sheet.fact("image", f"{relay.image}, borrowed" if relay.image else "")
+    sheet.fact("image", f"{relay.image}, reused from the node" if relay.image else "")
     sheet.fact("key", relay.fingerprint)
     if access_status.obstacle is not None:
         sheet.fact("no ssh", access_status.obstacle.reason)
@@ -327,7 +342,10 @@ def _relay(sheet: Sheet, node: Node, access_status: NodeAccessStatus, relay: Rel
 
 
 def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
-    """Names the relay services to a node that other runs of dnet-tui have started."""
+    """Adds a warning for each relay service that another dnet-tui process runs on ``node``.
+
+    A relay service is a temporary swarm service that gives dnet-tui root access to a node without SSH.
+    """
     ctx = sheet.ctx
     if not ctx.snapshot.relays or (own is not None and not own.service):
         return
@@ -335,9 +353,9 @@ def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
     runs = {one.run for one in ctx.snapshot.relays.values() if one.name in names}
     for relay in ctx.snapshot.relays.values():
         if relay.node_id == node.id and relay.run not in runs:
-            since = f", for {age(relay.created, ctx.now)}" if relay.created is not None else ""
+            since = f" {age(relay.created, ctx.now)} ago" if relay.created is not None else ""
             sheet.fact(
-                "also", bullet("look"), f"the relay service of {relay.user or 'another user'}{since}: {relay.name}"
+                "also", bullet("look"), f"relay service started by {relay.user or 'another user'}{since}: {relay.name}"
             )
 
 
@@ -378,7 +396,7 @@ def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus
 
 
 def target_of(access_status: NodeAccessStatus | None) -> SshTarget | None:
-    """Returns the login that a node's connection uses or, if there is no connection, the first one to try."""
+    """Returns the SSH destination (user, host, port) of a node's connection, or else the first destination to try."""
     if access_status is None:
         return None
     return access_status.link.target if access_status.link is not None else next(iter(access_status.targets), None)
@@ -409,7 +427,7 @@ def _facts_grid(target: SshTarget, cells: int) -> list[Line]:
 
 
 def _add_steps(sheet: Sheet, access_status: NodeAccessStatus) -> None:
-    """Adds the steps of connecting to a node over SSH, one per row: ``0.1 s  ✓ login  key ~/.ssh/id``."""
+    """Adds one row for each step of the SSH connection to a node, such as ``0.1 s  ✓ login  key ~/.ssh/id``."""
     for step in access_status.steps:
         mark = (sym("check"), "ok") if step.ok else (sym("fail"), "err")
         sheet.text((f"{step.seconds:4.1f} s  ", "muted"), mark, (f" {step.name}  ", "muted"), step.text, hang=8)
@@ -444,7 +462,8 @@ def login_rows(
             sheet.fact("fix", access_status.obstacle.fix)
         sheet.gap()
         sheet.note(
-            "This node uses the relay service. Its SSH settings can be tested now, and apply once the link ends."
+            "This node is connected through dnet-tui's relay service. "
+            "You can test its SSH settings now; they take effect when the relay service stops."
         )
         return list(sheet.lines)
     if access_status is None or target is None:

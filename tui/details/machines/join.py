@@ -18,7 +18,7 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 
-#: Minimum width for cells with text beside their mark.
+#: Minimum page width at which each check shows a short text next to its symbol.
 WIDE = 130
 
 _MARKS = {
@@ -64,11 +64,14 @@ class Candidates:
     suggestions: Sequence[str] = ()
     """Hosts from ssh_config that match the typed text."""
     hidden: bool = False
-    """True while another page has focus; the cursor is then hidden."""
+    """True while another page has focus. The cursor is then hidden."""
 
 
 def status_line(row: JoinCandidate, short: bool = False) -> Line:
-    """Formats a machine's join status, such as ``● ready to join``; ``short`` abbreviates it."""
+    """Formats the status of a machine that is being added to the swarm, such as ``● ready to join``.
+
+    ``short`` abbreviates the text.
+    """
     stops = sum(check.state in (CheckState.STOP, CheckState.FAIL) for check in row.checks)
     symbol, text, abbreviation = {
         "ready": ("ok", "ready to join", ""),

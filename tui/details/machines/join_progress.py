@@ -12,7 +12,7 @@ from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 
-#: Labels of the steps that are not shown by their name.
+#: Display labels for the steps whose label differs from their name.
 _STEP_LABELS = {"token": "token read", "join": "join sent"}
 
 
@@ -49,7 +49,7 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     if progress.engine_error and progress.engine_error not in progress.message:
         out += [BLANK, *paragraph(f"Engine: {progress.engine_error}", "muted", cells)]
     if progress.phase is JoinPhase.JOINED:
-        out += [BLANK, line("  ", hints.keys(("esc", "back to Nodes"), ("a", "another machine")))]
+        out += [BLANK, line("  ", hints.keys(("esc", "back to Nodes"), ("a", "add another machine")))]
     return [*out, BLANK, *command_rows(row, cells)]
 
 

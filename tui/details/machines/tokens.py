@@ -1,4 +1,7 @@
-"""Renders join tokens, the unlock key, autolock and certificates. Secrets are hidden until requested. No I/O."""
+"""Renders the page with the swarm's join tokens, unlock key, autolock setting and certificates.
+
+Secrets stay hidden until the user reveals them. This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from tui.text.symbols import bullet, sym
 SHOWN_FOR = 30.0
 #: Placeholder of fixed length for a hidden secret.
 DOTS = "•" * 40
-#: The secrets, each with its prefix.
+#: The kinds of secret: the two join tokens and the unlock key.
 WORKER, MANAGER, UNLOCK = "worker", "manager", "unlock"
 _PREFIX = {WORKER: "SWMTKN-1-", MANAGER: "SWMTKN-1-", UNLOCK: "SWMKEY-1-"}
 

@@ -11,7 +11,7 @@ from tui.text.fit import cut_line, fit, wrapped
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
-#: Maximum number of holders shown; a service's tasks are dropped first.
+#: Maximum number of objects listed as using the network. If there are more, tasks are omitted first.
 MAX_HOLDERS = 14
 _KINDS = {UsageKind.STOPPED: "stopped", UsageKind.STALE: "stale"}
 

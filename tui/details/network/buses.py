@@ -20,7 +20,7 @@ from tui.text.fit import cut_text, width
 from tui.text.span import Line
 from tui.text.symbols import sym
 
-#: In cells: width of the network names, offset of the first service, and minimum and maximum service spacing.
+#: Sizes in characters: width of the network names, offset of the first service, minimum and maximum service spacing.
 _LABELS, _FIRST, _STEP, _WIDEST = 19, 4, 11, 18
 #: Header rows, for the service names.
 _HEAD = 2
@@ -57,7 +57,7 @@ class _CallGraph:
             if flow.caller.key != flow.called.key:
                 counts[flow.caller.key, flow.called.key, flow.network] += flow.now
         self.pairs = sorted((_BusPair(*sides, now) for sides, now in counts.items()), key=lambda pair: -pair.now)
-        """The client-server pairs, those with the most open connections first."""
+        """The client-server pairs, sorted by their number of open connections, highest first."""
         calls, self._neighbours = defaultdict[Side, list[Side]](list), defaultdict[Side, list[Side]](list)
         for pair in self.pairs:
             calls[pair.caller].append(pair.called)
@@ -65,7 +65,9 @@ class _CallGraph:
             self._neighbours[pair.called].append(pair.caller)
         running = sorted((one.key for one in snapshot.services.values() if is_up(one)), key=self.name)
         self._order = dict[Side, None]()
-        """The services in drawing order: each client is followed by its servers, busiest first; idle ones last."""
+        """The services in left-to-right order. Each client is followed by its servers, busiest first. Services without
+        traffic come last.
+        """
         for start in (*([None] if None in calls else ()), *calls, *running):
             stack = [start]
             while stack:
@@ -89,7 +91,10 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """Picks up to ``room`` services or containers to draw in the traffic diagram, preferring ``focus``'s peers."""
+        """Picks up to ``room`` services or containers to draw in the traffic diagram.
+
+        If not all of them fit, ``focus`` and those that it exchanges traffic with are preferred.
+        """
         near = [focus] if focus in self._order else []
         for side in near:
             if len(near) < room < len(self._order):
@@ -232,7 +237,10 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bo
 
 
 def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """Draws the busiest chain of connections through ``focus``, such as ``outside ━▸ traefik ━▸ web``."""
+    """Draws a one-line diagram of the busiest chain of connections that includes the service ``focus``.
+
+    Example: ``outside ━▸ traefik ━▸ web``.
+    """
     graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]
     links: list[_BusPair] = []

@@ -22,7 +22,7 @@ class EndpointRow(Value, frozen=True, kw_only=True):
     """A row in a network's endpoint list: the interface of a task, container or load balancer on that network."""
 
     key: Key
-    """Key of the task or container, or a synthetic key for a load balancer."""
+    """The key of the task or container. A load balancer is not a Docker object, so it gets a made-up key."""
     name: str
     network_id: str
     node_id: str = ""
@@ -52,7 +52,7 @@ def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...
         if container.id not in listed and has_addresses(container) and _has_own_row(container, snapshot):
             rows.append(container_endpoint(container, network, snapshot))
             listed.add(container.id)
-    # A running container reports its own attachment shortly afterwards; skip its endpoint to avoid a duplicate row.
+    # A running container will soon list this network itself and get a row. Skip its endpoint to avoid a duplicate.
     listed |= {
         id for e in network.endpoints if (c := snapshot.containers.get(id := e.container_id)) and has_addresses(c)
     }
@@ -83,14 +83,14 @@ def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow |
 
 
 def has_addresses(container: Container) -> bool:
-    """True if the container has IP addresses. A stopped container keeps only its network names."""
+    """Returns whether a container has IP addresses. A stopped container still lists its networks, but has no IPs."""
     return container.state in ("running", "paused")
 
 
 def _has_own_row(container: Container, snapshot: Snapshot) -> bool:
-    """True if the container gets its own row in a network's endpoint list.
+    """Returns whether a container gets its own row in a network's endpoint list.
 
-    A container of an active task does not, because the task's row represents it.
+    The container of an active swarm task does not, because the task already has a row.
     """
     task = snapshot.tasks.get(container.task_id)
     return task is None or task.is_over
@@ -203,7 +203,7 @@ def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
         selected = {network.id: muted("selected")} if network else {}
         rows = [(a.network, host(a.ipv4) or "-", selected.get(a.network_id, ())) for a in row.container.networks]
         sheet.grid(("Sandbox", "address", ""), rows)
-        sheet.note("The sandbox holds interfaces, routes and DNS of the container: one endpoint per network.")
+        sheet.note("The sandbox holds the container's interfaces, routes and DNS. It has one endpoint per network.")
     elif row.balancer:
         sheet.head("Purpose")
         sheet.text("A node has one load balancer per overlay network, to spread virtual IP traffic across the tasks.")

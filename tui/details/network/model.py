@@ -18,7 +18,7 @@ from tui.text.fit import cut_text, width, wrap_line
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
-#: Cells of the labels left of the drawing.
+#: Width of the labels to the left of the diagram, in characters.
 _LABELS = 17
 #: Minimum width for the drawing.
 MIN_WIDTH = 64
@@ -70,7 +70,7 @@ class _Tree:
 
 
 class Canvas:
-    """A grid of cells to draw on. A wide character occupies two cells."""
+    """A grid of styled characters for drawing diagrams in the terminal. A wide character occupies two columns."""
 
     def __init__(self, columns: int, rows: int) -> None:
         self._cells: list[list[tuple[str, str]]] = [[(" ", "")] * columns for _ in range(rows)]
@@ -116,7 +116,7 @@ _EXPLANATION = line(
 
 #: Drawing order of drivers; the last are dropped first if not all fit.
 _ORDER = ("overlay", "bridge", "macvlan", "host", "ipvlan")
-#: Sandboxes to draw per network of a driver, in increasing detail.
+#: Possible layouts for one driver, smallest first. ``(2, 1)`` means two networks, with two containers and one.
 _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 
 
@@ -174,7 +174,7 @@ def _leaves(network: Network, ctx: RenderContext, limit: int) -> tuple[_Leaf, ..
     return leaves or (_Leaf("", "unused"),)
 
 
-#: Text for the daemon; the longest that fits is shown.
+#: Captions for the dockerd box. The longest one that fits is shown.
 _DAEMON = (
     "dockerd on each node: tracks networks, calls the drivers",
     "dockerd on each node: calls the drivers",

@@ -17,12 +17,15 @@ from tui.text.fit import width
 from tui.text.span import Line, line
 from tui.text.symbols import gauge, health_state, state, sym
 
-#: Endpoints drawn in a pane; the describe page shows all.
+#: Maximum number of rows in the detail pane's endpoint tree. The full-screen view shows all of them.
 _TREE = 14
 
 
 def address_use(network: Network, snapshot: Snapshot) -> tuple[AddressUse, str]:
-    """Returns a network's address usage, and ``warn`` if it is filling up, ``err`` if it is full, or else ``""``."""
+    """Returns how many of a network's IP addresses are in use, and the text style for that number.
+
+    The style is ``warn`` if the subnet is nearly full, ``err`` if it is full, and otherwise empty.
+    """
     use = relations(snapshot).addresses(network)
     return use, {"filling": "warn", "failing": "err"}.get(network_health(network, use).state, "")
 

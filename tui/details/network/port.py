@@ -1,4 +1,4 @@
-"""Detail view of a published port: who publishes it, on which nodes, and who else claims the same port."""
+"""Renders the detail pane of a published port: its service or container, its nodes, and any port conflict."""
 
 from __future__ import annotations
 

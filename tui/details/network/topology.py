@@ -1,4 +1,4 @@
-"""The service-by-network matrix, which shows which services can reach each other."""
+"""Renders a table of services (rows) and networks (columns), which shows which services can reach each other."""
 
 from __future__ import annotations
 
@@ -28,24 +28,27 @@ _STEPS = {"up": -1, "down": 1, "page-up": -10, "page-down": 10}
 
 
 class TopologyModel:
-    """The service-by-network matrix and its cursor. :meth:`update` applies new data and :meth:`lines` renders it."""
+    """A table of services (rows) and the networks they are attached to (columns), with a cursor.
+
+    :meth:`update` applies new cluster state, and :meth:`lines` renders the table.
+    """
 
     def __init__(self) -> None:
         self.ctx: RenderContext | None = None
         self.services: tuple[Service, ...] = ()
-        """The matrix rows, sorted by name."""
+        """The table's rows, sorted by name."""
         self.networks: tuple[Network, ...] = ()
-        """The matrix columns: ingress, then networks in use (sorted by name), then unused networks."""
+        """The table's columns: the ingress network, then the networks in use (sorted by name), then unused networks."""
         self.row = 0
         self.column = 0
         self.removed: Service | None = None
-        """The selected service, if it has since been removed. Nothing is selected until the cursor moves."""
+        """The service that was selected when it was removed from the swarm. While this is set, no row is selected."""
         self.filter = ""
         self._top = 0
         self._left = 0
 
     def update(self, ctx: RenderContext, *, by_user: bool = False) -> None:
-        """Rebuilds the service-by-network matrix from new cluster state. The cursor keeps its service and network."""
+        """Rebuilds the table from new cluster state. The cursor stays on the same service and network."""
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
         self._apply_filter(ctx.snapshot)

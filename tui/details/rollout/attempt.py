@@ -23,8 +23,8 @@ from tui.text.span import Line, line
 def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx: RenderContext, cells: int) -> Detail:
     """Builds the detail pane for one task in a rolling update.
 
-    ``number`` says which attempt at updating ``replica`` the task is, starting at 1. A task from before the update has
-    0.
+    ``number`` is 1 if the task is the first attempt to update ``replica``, 2 for the second attempt, and so on. It is 0
+    for a task from before the update.
     """
     sheet = Sheet(ctx, cells, label=13)
     sheet.fact("state", _state(task, ctx))
@@ -84,7 +84,7 @@ def rollout_command(run: Rollout) -> str:
 
 
 def rollout_detail(run: Rollout, ctx: RenderContext, cells: int) -> Detail:
-    """Describes a rollout, for the detail pane of the rollout list."""
+    """Builds the detail pane of a service's rolling update: its progress, failures and update settings."""
     sheet = Sheet(ctx, cells, label=13)
     sheet.text(phase_line(run), "   ", change_line(run))
     sheet.text(counts_line(run))

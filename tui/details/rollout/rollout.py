@@ -1,4 +1,4 @@
-"""Formats a rolling update: what it changes, its progress, and how many task failures it has and allows."""
+"""Formats a service's rolling update: what it changes, its progress, and its failed tasks against the failure limit."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.text.fit import cut_line, fit, fit_image, image_line, line_width
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import gauge, sym
 
-#: (symbol, style) of a phase.
+#: (symbol, style) for each phase of a rolling update.
 PHASES: Mapping[Phase, tuple[str, str]] = {
     Phase.UPDATING: ("changing", "chg"),
     Phase.ROLLING_BACK: ("changing", "warn"),
@@ -26,7 +26,7 @@ PHASES: Mapping[Phase, tuple[str, str]] = {
     Phase.FAILED: ("fail", "err"),
     Phase.DONE: ("ok", "ok"),
 }
-#: (symbol, style, label below the gauge) of a step.
+#: (symbol, style, label below the progress bar) for each stage that a replica goes through.
 STEPS: Mapping[ReplicaStep, tuple[str, str, str]] = {
     ReplicaStep.DONE: ("check", "ok", "new"),
     ReplicaStep.MONITORING: ("changing", "chg", "new"),
@@ -56,7 +56,7 @@ def phase_line(run: Rollout) -> Line:
 
 
 def step_line(step: ReplicaStep) -> Line:
-    """Formats how far a replica has got in a rolling update, such as ``✓ done``."""
+    """Formats one replica's stage in a rolling update, such as ``✓ done``."""
     name, style, _ = STEPS[step]
     return ((sym(name), style), (f" {step}", style if style in ("err", "warn", "chg") else ""))
 
@@ -71,9 +71,9 @@ def tag(image: str) -> str:
 
 
 def versions(run: Rollout) -> tuple[str, str]:
-    """Returns labels for the old and new version in a rollout's legend.
+    """Returns labels for the old and the new version of a service, for the legend of its rolling update.
 
-    These are the image tags, or generic words such as "before" and "new" if the image did not change.
+    The labels are the image tags, or generic words such as "before" and "new" if the image did not change.
     """
     parts = run.sides
     if not parts.images_differ:
@@ -90,7 +90,7 @@ def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = 
         image = image_line(short_image(parts.image))
         if run.service.update is None:
             created, updated = run.service.created, run.service.updated
-            # The swarm updates a new service once itself, after allocating its addresses.
+            # Swarm itself updates every new service once, after allocating its addresses.
             is_new = created is not None and updated is not None and updated - created < _CREATION_WINDOW
             return spaced(image, ("new service" if is_new else "no update in progress", "muted"))
         return spaced(image, (listing(changed_settings, max_items=3) or "spec change or forced update", "muted"))
@@ -113,7 +113,7 @@ def _bold(image: str) -> Line:
 
 
 def time_line(run: Rollout, ctx: RenderContext, *, short: bool = False) -> Line:
-    """Formats elapsed and remaining time, or when the rollout ended. ``short`` omits the start time."""
+    """Formats a rolling update's elapsed and remaining time, or when it ended. ``short`` omits the start time."""
     if run.started is None:
         return ()
     if run.ended is not None:
@@ -147,7 +147,9 @@ _ENDS = MappingProxyType({"pause": ("pause", "pauses the update"), "rollback": (
 
 
 def failures_line(run: Rollout) -> Line:
-    """Formats the failure count and limit: ``1 failure of 2 allowed before rollback``."""
+    """Formats how many tasks have failed in a rolling update, and the limit: ``1 failure of 2 allowed before
+    rollback``.
+    """
     count = plural(run.failures, "failure")
     style = "err bold" if run.failures else "muted"
     if run.service.update is None:
@@ -168,7 +170,7 @@ def failures_line(run: Rollout) -> Line:
 
 
 def cause(run: Rollout) -> str:
-    """Returns the full reason why a rollout stopped or is waiting; empty if there is none."""
+    """Returns why a rolling update has stopped or is not progressing, or an empty string if there is no problem."""
     if run.phase in (Phase.UPDATING, Phase.STARTING, Phase.ROLLING_BACK):
         return run.convergence.failures[0] if run.convergence.failures else ""
     return "" if run.phase is Phase.DONE else run.convergence.message

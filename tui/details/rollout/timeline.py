@@ -18,9 +18,9 @@ from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import sym
 
-#: Cells per tick on the scale.
+#: Distance between two tick marks on the time axis, in characters.
 MARK = 12
-#: Possible seconds per tick.
+#: The possible intervals between tick marks, in seconds.
 UNITS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, 86_400, 604_800)
 #: Cells reserved to the right of the current time.
 _AHEAD = 6

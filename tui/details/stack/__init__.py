@@ -1,1 +1,1 @@
-"""Descriptions of a stack and its revisions."""
+"""Renders the details of a Docker stack and its revisions (the saved history of its deploys)."""

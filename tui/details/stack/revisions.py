@@ -1,4 +1,8 @@
-"""Describes a stack's current revision, its drift, and the difference between two sets of service specs."""
+"""Formats a stack's current revision, its drift, and the differences between two sets of service specs.
+
+A revision is the record that dnet-tui saves of each stack deploy. Drift is any difference between the newest revision
+and the running services.
+"""
 
 from __future__ import annotations
 
@@ -20,32 +24,37 @@ if TYPE_CHECKING:
     from backends.change.plan_summary import ChangedValue, ServiceChange
     from backends.change.stack.drift import StackDrift
 
-#: The state whose symbol and colour each status or remark has.
+#: Maps each revision status to the health state whose symbol and colour it is shown with.
 _LOOKS = {
     **{"deployed": "healthy", "failed": "failed", "baseline": "none", "unconfirmed": "unknown"},
     **{"changing": "updating", "drifted": "stale", "reverted": "stale"},
 }
-#: Symbol, colour and word for a service in a comparison.
+#: (symbol, colour, label) for a removed, added or changed service.
 _MARKS = {"removed": ("-", "err", "removed"), "created": ("+", "ok", "added"), "changed": ("±", "warn", "")}
-#: Number of values per service that the detail pane of a stack shows.
+#: Maximum number of changed settings per service in a stack's detail pane.
 _FEW_VALUES = 6
 
 
 class CurrentRevision(Struct, frozen=True):
-    """What is known about a stack's newest revision."""
+    """The status of a stack's newest revision, which is the record that dnet-tui saved of the last deploy."""
 
     number: int = 0
-    """0 if the stack has no revision."""
+    """The revision's sequence number, or 0 if no deploy of the stack has been recorded."""
     status: str = ""
     created: float | None = None
     changed_by: str = ""
-    """Who holds the stack's lock. Until they finish, the services differ from the revision for a good reason."""
+    """The user who is changing the stack right now and holds its lock; empty if it is not locked.
+
+    While a change is in progress, the services are expected to differ from the last recorded deploy.
+    """
     drift: StackDrift | None = None
-    """``None`` until it is read, and while the stack is locked."""
+    """How the running services differ from this revision. ``None`` until loaded, and while someone is changing the
+    stack.
+    """
 
     @property
     def remarks(self) -> tuple[str, ...]:
-        """The words that follow the number, most important first."""
+        """The labels shown after the revision number, such as ``failed`` or ``drifted``, most important first."""
         if self.changed_by:
             return ("changing",)
         drift, failed = self.drift, self.status == "failed"
@@ -78,19 +87,22 @@ def current_revision(stack: Stack, ctx: RenderContext) -> CurrentRevision:
 
 
 def status_line(word: str) -> Line:
-    """Formats a revision's status, or one of ``CurrentRevision.remarks``."""
+    """Formats the status of a stack revision, such as ``deployed``, ``failed`` or ``drifted``, with its symbol."""
     return state(_LOOKS.get(word, "unknown"), word or "unknown")
 
 
 def revision_cell(current: CurrentRevision) -> Line:
-    """Formats a stack's revision for a list: ``4 ▲ drifted``, ``5 ✗ failed, drifted``."""
+    """Formats a stack's revision number and status for a table cell: ``4 ▲ drifted``, ``5 ✗ failed, drifted``."""
     words = current.remarks
     remarks = state(_LOOKS.get(words[0], "unknown"), ", ".join(words)) if words else ()
     return spaced(str(current.number or ""), remarks, gap=1)
 
 
 def revision_line(current: CurrentRevision, ctx: RenderContext) -> Line:
-    """Formats a stack's revision with its status, age and author; empty if there is nothing to say."""
+    """Formats a stack's revision number with its status, age and author.
+
+    If someone is changing the stack right now, names that user instead. Otherwise, empty if the stack has no revision.
+    """
     if current.changed_by:
         return spaced(
             str(current.number or ""), state("updating", f"{current.changed_by} is changing the stack"), gap=1
@@ -103,7 +115,7 @@ def revision_line(current: CurrentRevision, ctx: RenderContext) -> Line:
 
 
 def drift_line(drift: StackDrift) -> Line:
-    """Summarizes drift in one line: ``▲ by hand: web (image), db (removed)``."""
+    """Summarizes the changes to a stack since its last deploy: ``▲ by hand: web (image), db (removed)``."""
     if drift.problem:
         return state("unknown", f"unknown: {drift.problem}")
     parts = [
@@ -115,7 +127,7 @@ def drift_line(drift: StackDrift) -> Line:
 
 
 def summary(changes: Sequence[ServiceChange], stack: str) -> str:
-    """Names the changed services and their settings: ``web (image, env MODE), db (added)``."""
+    """Lists a stack's changed services, each with its changed settings: ``web (image, env MODE), db (added)``."""
     settings = (listing([value.label for value in each.values], 3) or _MARKS[each.action][2] for each in changes)
     return ", ".join(
         f"{each.name.removeprefix(f'{stack}_')} ({what})" for each, what in zip(changes, settings, strict=True)
@@ -123,7 +135,7 @@ def summary(changes: Sequence[ServiceChange], stack: str) -> str:
 
 
 def add_drift(sheet: Sheet, current: CurrentRevision) -> None:
-    """Adds the sections that say what has changed since the current revision."""
+    """Adds sections to a stack's detail pane that list how its services have changed since the last deploy."""
     drift, limit = current.drift, 0 if sheet.full else _FEW_VALUES
     if drift is None:
         return
@@ -139,7 +151,10 @@ def add_drift(sheet: Sheet, current: CurrentRevision) -> None:
 
 
 def add_changes(sheet: Sheet, changes: Sequence[ServiceChange], stack: str, limit: int = 0) -> None:
-    """Adds each service of a comparison with its values, or with the first ``limit`` of them."""
+    """Adds each changed service of a stack to ``sheet``, with the old and new values of its changed settings.
+
+    If ``limit`` is not 0, at most that many settings are shown per service.
+    """
     for change in changes:
         mark, style, word = _MARKS[change.action]
         sheet.text((f"{mark} ", style), (change.name.removeprefix(f"{stack}_"), "strong"), (word and f" {word}", style))

@@ -33,12 +33,15 @@ def stack_state_counts(stack: Stack, ctx: RenderContext) -> Mapping[str, int]:
 
 
 def is_stopped(counts: Mapping[str, int]) -> bool:
-    """Returns whether a stack with these state counts is stopped. Its completed jobs do not count."""
+    """Returns whether all of a stack's services are stopped, ignoring completed jobs.
+
+    ``counts`` maps each state to the number of services in that state.
+    """
     return counts.keys() - {"complete"} == {"stopped"}
 
 
 def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
-    """Formats a stack's state: ``● healthy``, or counts of the services that are not: ``✗ 1 failing  ◐ 1 updating``."""
+    """Formats a stack's state: ``● healthy``, or counts of its unhealthy services: ``✗ 1 failing  ◐ 1 updating``."""
     counts = stack_state_counts(stack, ctx)
     if not counts:
         return state("none", "no services")
@@ -59,7 +62,7 @@ def stack_tasks(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
 
 
 def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Builds a stack's detail view; ``full`` selects the longer version for the describe page."""
+    """Builds a stack's detail pane, or the longer full-screen view if ``full`` is set."""
     snapshot = ctx.snapshot
     sheet = Sheet(ctx, cells, full=full)
     running, desired = stack_tasks(stack, ctx)
@@ -136,7 +139,11 @@ def _resources(sheet: Sheet, stack: Stack) -> None:
 
 
 def _changed_images(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
-    """Adds the only drift that can be seen without a revision."""
+    """Adds a section that lists the services whose image has changed since the stack was deployed.
+
+    This is for stacks that have no saved record of their last deploy. Only the image can then be compared, because
+    ``docker stack deploy`` stores it in a service label.
+    """
     rows = [
         line(_short(service.name, stack), ("   image ", "muted"), image_change(deployed, service.image))
         for service in services

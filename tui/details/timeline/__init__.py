@@ -1,1 +1,1 @@
-"""Renders a timeline: its time axis, its lanes, and the descriptions of incidents and gaps."""
+"""Renders the cluster's incident timeline: a time axis, a row per node or service, and descriptions of incidents."""

@@ -1,4 +1,4 @@
-"""The visible period of a timeline: zooming, panning and the labels of the time axis."""
+"""The time axis of the incident timeline: zooming, scrolling, and the labels of the tick marks."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from msgspec import Struct
 from tui.text.ago import day
 
 _MINUTE, _HOUR, _DAY = 60, 3600, 86_400
-#: Seconds that the timeline shows at first.
+#: Length of the time range that the timeline shows initially, in seconds.
 DEFAULT_SPAN = 12 * _HOUR
-#: Seconds that the timeline reaches back at most.
+#: How far back the timeline can go, in seconds.
 MAX_SPAN = 7 * _DAY
 #: The zoom levels, in seconds.
 SPANS = (*(n * _MINUTE for n in (2, 5, 15, 30)), *(n * _HOUR for n in (1, 3, 6, 12, 24, 72)), MAX_SPAN)
@@ -21,7 +21,11 @@ _TICKS = (10, 15, 30, *(n * _MINUTE for n in (1, 2, 5, 10, 15, 30)), *(n * _HOUR
 
 
 class TimeWindow(Struct, frozen=True):
-    """A period in seconds since the epoch, which is drawn in a number of cells."""
+    """The time range that a timeline chart shows, in seconds since the epoch.
+
+    Methods with a ``cells`` parameter convert between times and screen columns, for a chart that is ``cells`` columns
+    wide.
+    """
 
     start: float
     end: float
@@ -31,11 +35,14 @@ class TimeWindow(Struct, frozen=True):
         return self.end - self.start
 
     def cell_of(self, at: float, cells: int) -> int:
-        """Returns the cell that contains ``at``, or the nearest one."""
+        """Returns the column of the timestamp ``at``, clamped to a chart that is ``cells`` columns wide."""
         return max(0, min(cells - 1, int((at - self.start) / self.span * cells)))
 
     def cells_of(self, start: float, end: float, cells: int) -> range:
-        """Returns the cells that a period touches. However short it is, it gets one."""
+        """Returns the columns that the time from ``start`` to ``end`` covers in a chart that is ``cells`` columns wide.
+
+        Even a very short period gets one column. A period outside this time window gets none.
+        """
         if end < self.start or start > self.end:
             return range(0)
         return range(self.cell_of(start, cells), self.cell_of(max(start, end - 1e-3), cells) + 1)
@@ -50,26 +57,37 @@ class TimeWindow(Struct, frozen=True):
         return TimeWindow(self.start + seconds, self.end + seconds)
 
     def within(self, latest: float) -> TimeWindow:
-        """Moves the window as little as possible into the week before ``latest``."""
+        """Returns this time window, shifted as little as possible to lie in the seven days before ``latest``."""
         start = max(latest - MAX_SPAN, min(self.start, latest - self.span))
         return TimeWindow(start, min(latest, start + self.span))
 
     def fitted(self, earliest: float) -> TimeWindow:
-        """Zooms in on the end of the window, if the time from ``earliest`` on is only a small part of it."""
+        """Returns a time window that is zoomed in to fit the data, which starts at the timestamp ``earliest``.
+
+        The end of the window stays the same. If zooming would not shrink the window to a third or less, it is returned
+        unchanged.
+        """
         span = next((span for span in SPANS[1:] if span >= 1.1 * (self.end - earliest)), math.inf)
         return TimeWindow(self.end - span, self.end) if span <= self.span / 3 else self
 
     def zoomed(self, step: int, at: float) -> TimeWindow:
-        """Returns the next shorter (``step`` -1) or longer (1) period with ``at`` in its middle, if there is one."""
+        """Returns the time window at the next zoom level, centred on the timestamp ``at``.
+
+        ``step`` is -1 to zoom in and 1 to zoom out. If there is no further level, the window is returned unchanged.
+        """
         levels = [span for span in SPANS[::step] if (span - self.span) * step > 0.1 * self.span]
         return TimeWindow(at - levels[0] / 2, at + levels[0] / 2) if levels else self
 
 
 def ticks(window: TimeWindow, cells: int) -> Iterator[tuple[int, str]]:
-    """Yields the cell and the label of round local times. Midnight is labelled with its date."""
+    """Yields (column, label) for each tick mark on a time axis that is ``cells`` columns wide.
+
+    Tick marks are at round local times, such as ``14:30``. Midnight is labelled with the date.
+    """
     seconds_per_cell = window.span / cells
     step = next((s for s in _TICKS if s >= seconds_per_cell * (10 if s < _MINUTE else 7.5)), _TICKS[-1])
-    # Strides that divide 15 minutes find the round times in every zone, and across a change of daylight saving time.
+    # UTC offsets are multiples of 15 minutes. A stride that divides 15 minutes therefore hits every round local time,
+    # in any time zone and across a change of daylight saving time.
     stride = math.gcd(step, 15 * _MINUTE)
     for at in range(-int(-window.start // stride) * stride, int(window.end) + 1, stride):
         local = time.localtime(at)

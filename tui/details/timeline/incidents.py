@@ -1,4 +1,4 @@
-"""Describes incidents and gaps in words."""
+"""Formats the text of the cluster's timeline: incidents, such as a node reboot, and periods with missing data."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ from tui.text.symbols import bullet
 if TYPE_CHECKING:
     from backends.timeline.incident import HistoryGap, Incident
 
-#: Maximum number of other incidents and of lanes that a description names.
+#: Maximum number of concurrent incidents, and of involved nodes and services, listed for an incident.
 _MAX_LISTED = 8
-#: Among the changes of a deploy, this marks an effect.
+#: Matches downtime in a deploy's ``effects``. Downtime is listed under "effects", everything else under "changes".
 _DOWNTIME = re.compile(r"(\S+ was|\S+ is still|\d+ more services were) down\b")
 
 
 def rank(incident: Incident) -> int:
-    """Returns 0 for an error, 1 for a warning and 2 for a change."""
+    """Returns a sort key for an incident's severity: 0 for an error, 1 for a warning, 2 for a routine change."""
     return {"err": 0, "warn": 1}.get(incident.severity, 2)
 
 
 def last_known(incident: Incident) -> float:
-    """Returns the end of an incident or, if it has none, the last time that it was observed."""
+    """Returns the time when an incident ended. If it has no end time, returns the time of its latest evidence."""
     if incident.end is not None:
         return incident.end
     return max((incident.start, *(observation.at for observation in incident.evidence)))
@@ -48,12 +48,16 @@ def summary_line(incident: Incident) -> Line:
 
 
 def start_text(incident: Incident, now: float) -> str:
-    """Formats an incident's start for a list, as an upper bound if it may have begun earlier."""
+    """Formats an incident's start time for a list, with the prefix ``≤`` if the incident may have begun earlier."""
     return ("≤" if incident.started_earlier else "") + clock(incident.start, now)
 
 
 def possible_oom_nodes(incident: Incident, unread: Mapping[str, str]) -> list[str]:
-    """Returns the names of the ``unread`` nodes (names by ID) on which the incident's exit code 137 is unexplained."""
+    """Returns the names of the nodes whose kernel log could show whether an incident was an OOM kill.
+
+    The list is empty unless the incident's cause is exit code 137 (SIGKILL). ``unread`` maps the ID of each node whose
+    logs have not been read to its name. Only such nodes are returned, and only if the incident involves them.
+    """
     if "exit 137" not in incident.cause:
         return []
     involved = {*(key.id for key in incident.lanes), *(observation.node for observation in incident.evidence)}
@@ -61,7 +65,10 @@ def possible_oom_nodes(incident: Incident, unread: Mapping[str, str]) -> list[st
 
 
 def lasted(incident: Incident) -> str:
-    """Formats an incident's duration: empty for an instant, and a lower bound if its start is unknown."""
+    """Formats an incident's duration, such as ``25 min``, with the prefix ``≥`` if it may have begun earlier.
+
+    Returns ``open`` if the incident has no end time, and an empty string if it lasted less than a second.
+    """
     if incident.end is None:
         return "open"
     seconds = incident.end - incident.start
@@ -75,26 +82,29 @@ def period(start: float, end: float, now: float) -> str:
 
 
 def incident_sheet(incident: Incident, names: Sequence[str], ctx: RenderContext, cells: int) -> Sheet:
-    """Describes an incident without its evidence. ``names`` are those of its lanes."""
+    """Renders an incident's title, time, cause and effects, but not the log lines and events that are its evidence.
+
+    ``names`` are the names of the nodes and services that the incident involves.
+    """
     sheet = Sheet(ctx, cells)
     sheet.text(incident_symbol(incident), (incident.title, "strong bold"), hang=2)
     start = moment(incident.start, ctx.now) + (" or earlier" if incident.started_earlier else "")
     if incident.end is None:
-        sheet.fact("time", f"since {start}", ("; not over, or its end is unknown", "muted"))
+        sheet.fact("time", f"since {start}", ("; ongoing, or its end is unknown", "muted"))
     elif length := lasted(incident):
         sheet.fact("time", f"{start} to {moment(incident.end, ctx.now)}", (f"   {length}", "muted"))
     else:
         sheet.fact("time", start)
     sheet.fact("count", f"{incident.count:,}" if incident.count > 1 else "")
-    sheet.fact("cause", incident.cause or (("not established", "muted") if rank(incident) < 2 else ""))
+    sheet.fact("cause", incident.cause or (("not determined", "muted") if rank(incident) < 2 else ""))
     if nodes := possible_oom_nodes(incident, {id: ctx.snapshot.node_name(id) for id in blocked_nodes(ctx)}):
-        reach = f" reaches {listing(nodes)}, which can tell whether it was an OOM kill"
-        sheet.fact("hint", (ctx.hint("L"), "strong bold"), reach)
+        reach = f" to connect to {listing(nodes)} and check the kernel log for an OOM kill"
+        sheet.fact("hint", "press ", (ctx.hint("L"), "strong bold"), reach)
     is_update = incident.kind in ("deploy", "rollback")
     changes = [text for text in incident.effects if is_update and not _DOWNTIME.match(text)]
     sheet.facts("changes", changes)
     sheet.facts("effects", (text for text in incident.effects if text not in changes))
-    sheet.facts("same time", incident.concurrent[:_MAX_LISTED])
+    sheet.facts("concurrent", incident.concurrent[:_MAX_LISTED])
     if (more := len(incident.concurrent) - _MAX_LISTED) > 0:
         sheet.fact("", (f"and {more:,} more", "muted"))
     sheet.fact("involves", listing(list(names), _MAX_LISTED) if len(names) > 1 else "")
@@ -102,7 +112,7 @@ def incident_sheet(incident: Incident, names: Sequence[str], ctx: RenderContext,
 
 
 def add_gap(sheet: Sheet, gap: HistoryGap) -> None:
-    """Adds the reason for a gap, and how to avoid it."""
+    """Adds a note to ``sheet`` that says why timeline data is missing for a period, and how to avoid such gaps."""
     sheet.text(bullet("unknown"), (f"{gap.source}: ", "bold"), gap.reason, hang=2)
     if gap.hint:
         sheet.note(gap.hint, indent=2)

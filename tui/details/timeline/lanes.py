@@ -1,4 +1,7 @@
-"""Draws the lanes of a timeline. Each state has its own shape, so that colour is never needed."""
+"""Draws the incident timeline as a chart with one row ("lane") per node or service.
+
+Each state has its own symbol, so the chart is readable without colour.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,11 @@ from tui.text.ago import duration, moment
 from tui.text.fit import fit, line_width, width
 from tui.text.span import Line, Span
 
-#: The lane of incidents that have no other.
+#: Key of the row for incidents that do not belong to any node or service.
 CLUSTER = Key(Kind.SWARM, "")
-#: Minimum width for a column with each lane's kind.
+#: Minimum chart width at which each row also shows its object type, such as "node" or "service".
 _WIDE = 120
-#: Maximum number of incidents in the description of a cell.
+#: Maximum number of incidents, and of outages, in the detail pane.
 _MAX_DESCRIBED = 20
 
 
@@ -36,13 +39,13 @@ class LaneSymbol(Struct, frozen=True):
         return (self.ascii if ascii else self.glyph, self.style)
 
 
-#: By the incident's rank.
+#: Symbols for the start of an incident, indexed by ``rank(incident)``.
 _STARTS = (
     LaneSymbol("✗", "x", "err bold", "error"),
     LaneSymbol("▲", "!", "warn", "warning"),
     LaneSymbol("◐", "~", "chg", "change"),
 )
-_LASTING = tuple(LaneSymbol("━", "=", color, "lasting") for color in ("err", "warn", "chg"))
+_LASTING = tuple(LaneSymbol("━", "=", color, "duration") for color in ("err", "warn", "chg"))
 _AFFECTED = LaneSymbol("┼", "+", "warn", "affected")
 _DOWN = LaneSymbol("█", "#", "err", "down")
 _PARTIAL = LaneSymbol("·", ".", "muted", "partial")
@@ -53,7 +56,7 @@ _RECORDED = LaneSymbol("═", "*", "ok")
 
 
 class LaneHistory(Struct, frozen=True):
-    """A lane with the incidents and gaps that concern it."""
+    """The data for one row of the timeline chart: a node or service, its incidents, and its periods of missing data."""
 
     lane: Lane
     incidents: Sequence[Incident]
@@ -64,7 +67,11 @@ class LaneHistory(Struct, frozen=True):
         return (incident.lanes or (CLUSTER,))[0] == self.lane.key
 
     def order(self, window: TimeWindow) -> tuple[int, bool, bool, str]:
-        """Lanes with incidents of their own in ``window`` come first, the worst on top, and then affected lanes."""
+        """Returns the sort key of this row (a node or service) in the timeline chart.
+
+        Rows that are the main subject of an incident in ``window`` come first, most severe at the top. Rows that were
+        only affected by an incident come next.
+        """
         visible = (incident for incident in self.incidents if window.overlaps(incident.start, last_known(incident)))
         worst = min((rank(incident) if self.is_subject_of(incident) else 3 for incident in visible), default=4)
         if any(window.overlaps(*outage) for outage in self.lane.outages):
@@ -75,7 +82,10 @@ class LaneHistory(Struct, frozen=True):
 def lane_histories(
     timeline: Timeline, incidents: Iterable[Incident], keeps: Callable[[Lane], bool], window: TimeWindow
 ) -> list[LaneHistory]:
-    """Returns the lanes of ``incidents``, and the other lanes for which ``keeps`` is true, in display order."""
+    """Returns the rows of the timeline chart, one per node or service, in display order.
+
+    A node or service gets a row if one of ``incidents`` involves it, or if the predicate ``keeps`` returns true for it.
+    """
     by_lane: defaultdict[Key, list[Incident]] = defaultdict(list)
     for incident in sorted(incidents, key=lambda incident: incident.start):
         for key in incident.lanes or (CLUSTER,):
@@ -96,7 +106,7 @@ def lane_histories(
 
 
 def legend(cells: int, ascii: bool) -> list[Line]:
-    """Explains the symbols, in as many rows as they need."""
+    """Renders the legend of the timeline chart's symbols, wrapped to ``cells`` columns."""
     symbols = (*_STARTS, _LASTING[0], _AFFECTED, _DOWN, _PARTIAL, _UNKNOWN)
     rows: list[Line] = [()]
     for symbol in symbols:
@@ -108,7 +118,7 @@ def legend(cells: int, ascii: bool) -> list[Line]:
 
 
 class LaneChart(Struct, frozen=True, kw_only=True):
-    """The lanes on a time axis, with a cursor at the time ``at``."""
+    """The timeline chart: a time axis, one row per node or service, and a cursor at the timestamp ``at``."""
 
     timeline: Timeline
     lanes: Sequence[LaneHistory]
@@ -116,7 +126,7 @@ class LaneChart(Struct, frozen=True, kw_only=True):
     at: float
     width: int
     name_width: int
-    """The width of the longest name."""
+    """The width of the longest node or service name, in characters."""
     ctx: RenderContext
 
     @property
@@ -137,7 +147,11 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         return max(min(self.name_width, self.width // 5), 15 if self.width >= 70 else 8)
 
     def head(self) -> tuple[Line, Line]:
-        """Renders the cursor's time and the labels, and below them the axis with the recorded periods."""
+        """Renders the two header rows of the timeline chart.
+
+        The first row shows the time at the cursor and the labels of the time axis. The second row is the axis itself,
+        on which the periods that can be replayed from a recording are highlighted.
+        """
         ascii, cells = self.ctx.ascii, self.cells
         labels, axis = "", [_QUIET.span(ascii)] * cells
         for cell, label in ticks(self.window, cells):
@@ -177,7 +191,10 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         )
 
     def _symbols(self, history: LaneHistory) -> list[LaneSymbol]:
-        """Returns a lane's cells. What is painted later wins."""
+        """Returns one symbol per column for a node's or service's row in the timeline chart.
+
+        The symbols are drawn in order of increasing importance, so later ones overwrite earlier ones.
+        """
         window, lane = self.window, history.lane
         cells = [_PARTIAL if history.pending else _QUIET] * self.cells
 
@@ -206,7 +223,11 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         return cells
 
     def time_in(self, cell: int, history: LaneHistory | None) -> float:
-        """Returns the time of most interest in a cell: the start of an incident, or else a recorded moment."""
+        """Returns the timestamp to select when the cursor moves to column ``cell`` of the timeline chart.
+
+        A column covers a range of time. The start of an incident in that range is preferred, then a time that can be
+        replayed from a recording, then the middle of the range.
+        """
         within = self.window.period_of(cell, self.cells)
         for incident in sorted(history.incidents if history else (), key=rank):
             if self.window.cells_of(incident.start, incident.start, self.cells) == range(cell, cell + 1):
@@ -217,7 +238,7 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         return (within.start + within.end) / 2
 
     def detail(self, history: LaneHistory, cells: int) -> Detail:
-        """Describes the cell under the cursor: its incidents, outages and gaps."""
+        """Builds the detail pane for the period under the timeline's cursor: incidents, outages and missing data."""
         within, now, lane = self.window.period_of(self.cursor, self.cells), self.ctx.now, history.lane
         sheet = Sheet(self.ctx, cells)
         incidents = [
@@ -237,7 +258,7 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         if lane.created is not None and lane.created >= within.end and not incidents:
             sheet.note(f"Created later, at {moment(lane.created, now)}.")
         elif within.start < self.timeline.since - 1:
-            sheet.note("This period has not been read yet.")
+            sheet.note("This period has not been loaded yet.")
         else:
             if history.pending:
                 sheet.note("The node's logs are still being read.")
@@ -245,7 +266,7 @@ class LaneChart(Struct, frozen=True, kw_only=True):
             for gap in {(gap.source, gap.reason): gap for gap in sorted(gaps, key=lambda gap: not gap.total)}.values():
                 add_gap(sheet, gap)
         if not sheet.rows:
-            sheet.note("No incident in this period.")
+            sheet.note("No incidents in this period.")
         return Detail(f"{lane.name}, {period(within.start, within.end, now)}", sheet.lines)
 
 
