@@ -284,7 +284,7 @@ def run(options: StartOptions, startup: Startup) -> int:
 
     keymap, clashes = keymap_of(config)
     # Problems that force read-only mode come first.
-    warnings = [str(problem) for problem in sorted(problems, key=lambda one: not one.guard)] + clashes
+    warnings = [str(problem) for problem in sorted(problems, key=lambda problem: not problem.guard)] + clashes
     without_engine = options.demo or options.scene or options.replay
     if not without_engine and (docker_problem := docker_config.load(os.environ, Path(folders.home())).problem):
         warnings.append(docker_problem)

@@ -203,7 +203,7 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
         text = path.read_text(encoding="utf-8-sig")  # drops a byte-order mark
         table = tomllib.loads(text)
     except (FileNotFoundError, NotADirectoryError):
-        if broken := next((one for one in (path, *path.parents) if one.is_symlink() and not one.exists()), None):
+        if broken := next((part for part in (path, *path.parents) if part.is_symlink() and not part.exists()), None):
             text = f"Symlink to a {'file' if broken == path else 'directory'} that does not exist."
             problems.append(SettingsProblem(folders.abbreviate(str(broken)), text, True))
         elif environ.get("DNET_TUI_CONFIG"):
@@ -232,8 +232,8 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
         where = f"{_format_position(path, _line_of(text, fault.at))}: {'.'.join(fault.at)}"
         problems.append(SettingsProblem(where, fault.text, fault.guard))
     config = _with_environment(config, environ, problems)
-    misread = next((problem for problem in problems if problem.guard), None)
-    reason = f"Changes are refused because of {misread}" if misread else ""
+    unsafe = next((problem for problem in problems if problem.guard), None)
+    reason = f"Changes are refused because of {unsafe}" if unsafe else ""
     return replace(config, readonly_reason=reason), tuple(problems)
 
 

@@ -73,13 +73,13 @@ def settings_at(
     if addresses and spec.context == "default":
         names = []
     entries = [contexts[name] for name in (*names, *addresses)]
-    modes.update(one.via_swarm for one in entries)
+    modes.update(entry.via_swarm for entry in entries)
     return ContextSettings(
         via_swarm=next((mode for mode in get_args(ViaSwarmSetting) if mode in modes), ""),
-        relay_image=next((one.relay_image for one in entries if one.relay_image), ""),
-        mark=next((one.mark for one in entries if one.mark), ""),
-        readonly=any(one.readonly for one in entries),
-        label=next((one.label for one in entries if one.label), ""),
+        relay_image=next((entry.relay_image for entry in entries if entry.relay_image), ""),
+        mark=next((entry.mark for entry in entries if entry.mark), ""),
+        readonly=any(entry.readonly for entry in entries),
+        label=next((entry.label for entry in entries if entry.label), ""),
         production_alias=next((name for name in same if contexts[name].mark == "production"), ""),
     )
 
@@ -88,8 +88,8 @@ def guarded_contexts(contexts: Mapping[str, ContextSettings]) -> list[str]:
     """Returns the names of the docker contexts that have a safety setting: ``mark``, ``readonly``, or a ``via_swarm``
     of ``never`` or ``ask``.
     """
-    named = ((name, one) for name, one in contexts.items() if not is_address(name))
-    return [name for name, one in named if one.mark or one.readonly or one.via_swarm in ("never", "ask")]
+    named = ((name, entry) for name, entry in contexts.items() if not is_address(name))
+    return [name for name, entry in named if entry.mark or entry.readonly or entry.via_swarm in ("never", "ask")]
 
 
 def misspelled_contexts(contexts: Mapping[str, ContextSettings], existing: Sequence[str]) -> Iterator[tuple[str, str]]:
@@ -100,7 +100,7 @@ def misspelled_contexts(contexts: Mapping[str, ContextSettings], existing: Seque
     local, configured = {name.casefold(): name for name in existing}, {name.casefold() for name in contexts}
     unconfigured = [name for folded, name in local.items() if folded not in configured]
     for name in guarded_contexts(contexts):
-        near = next((one for one in unconfigured if _same_name(_letters(name), _letters(one))), "")
+        near = next((context for context in unconfigured if _same_name(_letters(name), _letters(context))), "")
         if name.casefold() not in local and near:
             yield name, near
 

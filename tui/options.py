@@ -188,7 +188,7 @@ def parse_option(options: StartOptions, word: str, rest: list[str], allowed: fro
         if category == "command":
             from difflib import get_close_matches
 
-            near = "".join(f"; did you mean {one}?" for one in get_close_matches(word, [c for c, _ in COMMANDS], 1))
+            near = "".join(f"; did you mean {match}?" for match in get_close_matches(word, [c for c, _ in COMMANDS], 1))
         raise UsageError(f"unknown {category} {word}{near or f'; see dnet-tui{command} --help'}")
     attribute = name.removeprefix("--").replace("-", "_")
     if not long[name]:

@@ -85,7 +85,7 @@ def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset
     def lines(context: ActionContext) -> ChangeLines:
         keys = _containers(context, verb)
         containers = [container for key in keys if isinstance(container := get(context.snapshot, key), Container)]
-        command = other if other and not any(one.state in states for one in containers) else verb
+        command = other if other and not any(container.state in states for container in containers) else verb
         return ChangeLines(lines_of(context.snapshot, keys, command), () if context.arguments else keys)
 
     return lines

@@ -164,7 +164,7 @@ def _of_service(snapshot: Snapshot, key: Key, name: str, can_connect: bool) -> t
         elif task.node_id and not is_connected(snapshot, task.node_id):
             unreachable.add(task.node_id)
     if targets:
-        return tuple(sorted(targets.values(), key=lambda one: _rank(snapshot, one)))
+        return tuple(sorted(targets.values(), key=lambda target: _rank(snapshot, target)))
     if unreachable:
         if len(unreachable) == 1:
             return f"{name} runs on {unreachable_reason(snapshot, unreachable.pop(), False)}"

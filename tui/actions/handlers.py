@@ -82,8 +82,8 @@ class GoToFound(Struct, frozen=True):
     locate: Callable[[ActionContext, Key], Location | str]
 
     def applies(self, context: ActionContext) -> Applies:
-        found = self.locate(context, context.targets[0])
-        return found if isinstance(found, str) else True
+        located = self.locate(context, context.targets[0])
+        return located if isinstance(located, str) else True
 
     def __call__(self, context: ActionContext) -> None:
         located = self.locate(context, context.targets[0])

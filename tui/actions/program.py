@@ -29,10 +29,10 @@ def size(count: int) -> str:
 
 
 def _debug(context: ActionContext) -> None:
-    budget = context.ui.cluster.request_stats
-    busiest = sorted(budget.by_path.items(), key=lambda item: -item[1])[:3]
+    stats = context.ui.cluster.request_stats
+    busiest = sorted(stats.by_path.items(), key=lambda item: -item[1])[:3]
     top = "; top API paths: " + ", ".join(f"{path} {count:,}" for path, count in busiest) if busiest else ""
-    context.ui.show_message(f"{budget.requests:,} requests and {size(budget.bytes)} from the engine{top}", bad=True)
+    context.ui.show_message(f"{stats.requests:,} requests and {size(stats.bytes)} from the engine{top}", bad=True)
 
 
 PROGRAM: tuple[ActionSpec, ...] = (

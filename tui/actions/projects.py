@@ -17,10 +17,12 @@ def _line_builder(verb: str) -> LineBuilder:
 
     def lines(context: ActionContext) -> ChangeLines:
         by_name = projects(context.snapshot)
-        containers = [one for key in context.targets if key.id in by_name for one in by_name[key.id].containers]
-        running = [one for one in containers if one.state in RUNNING]
+        containers = [
+            container for key in context.targets if key.id in by_name for container in by_name[key.id].containers
+        ]
+        running = [container for container in containers if container.state in RUNNING]
         command = "start" if verb == "stop" and not running else verb
-        keys: list[Key] = [one.key for one in (running if command == "stop" else containers)]
+        keys: list[Key] = [container.key for container in (running if command == "stop" else containers)]
         if command != "start":
             keys.reverse()
         commands = (

@@ -37,7 +37,7 @@ def _has_nodes(context: ActionContext) -> Applies:
     return context.ui.cluster.nodes is not None or "other nodes cannot be reached from here"
 
 
-def _has_link(context: ActionContext) -> Applies:
+def _has_relay(context: ActionContext) -> Applies:
     nodes = context.ui.cluster.nodes
     return (nodes is not None and bool(nodes.swarm_link.served)) or "no relay service is active"
 
@@ -89,11 +89,11 @@ def _can_show_keys(context: ActionContext) -> Applies:
 
 _try = partial(ActionSpec, keys=("t",), when=_can_retry, run=_retry)
 _host_keys = partial(ActionSpec, title="host keys", keys=("K",), when=_can_show_keys, run=_show_keys)
-_end_link = partial(
+_end_relay = partial(
     ActionSpec,
     title="end relay service",
     help="Ends dnet-tui's relay service, which reaches nodes without SSH, and removes everything it created.",
-    when=_has_link,
+    when=_has_relay,
     run=CallHandler("link-end"),
 )
 
@@ -139,8 +139,8 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
         when=_has_nodes,
         run=CallHandler("link-offer"),
     ),
-    _end_link(id="link.end", verb="unlink", group="Program"),
-    _end_link(id="nodes.unlink", keys=("D",), low_priority=True, views=frozenset({"nodes"})),
+    _end_relay(id="link.end", verb="unlink", group="Program"),
+    _end_relay(id="nodes.unlink", keys=("D",), low_priority=True, views=frozenset({"nodes"})),
     ActionSpec(
         id="question.open",
         title="pending confirmation",

@@ -102,8 +102,8 @@ def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
     """
     from backends.change.clean_up import prunable
 
-    objects = [thing for key in keys if isinstance(thing := get(snapshot, key), Image | Volume)]
-    return [thing.key for thing in prunable(objects, snapshot)]
+    objects = [obj for key in keys if isinstance(obj := get(snapshot, key), Image | Volume)]
+    return [obj.key for obj in prunable(objects, snapshot)]
 
 
 _on_image = partial(ActionSpec, low_priority=True, kinds=frozenset({Kind.IMAGE}), views=frozenset({"images"}))

@@ -185,18 +185,22 @@ def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> 
 def _shared_row_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[ActionSpec], str]:
     """Returns the actions that share one help row with ``action``, such as up and down, and that row's label."""
     if action.id.startswith("view.") and action.keys and action.keys[0] in "123456789":
-        views = [one for one in actions if one.id.startswith("view.") and one.keys and one.keys[0] in "123456789"]
+        views = [
+            other for other in actions if other.id.startswith("view.") and other.keys and other.keys[0] in "123456789"
+        ]
         return views, f"{views[0].title} … {views[-1].title}"
     if action.id.startswith("sort.") and action.id.count(".") == 2:
-        sorts = [one for one in actions if one.id.startswith("sort.") and one.id.count(".") == 2]
-        columns = ", ".join(one.title.removeprefix("sort by ") for one in sorts)
+        sorts = [other for other in actions if other.id.startswith("sort.") and other.id.count(".") == 2]
+        columns = ", ".join(other.title.removeprefix("sort by ") for other in sorts)
         return sorts, f"sort by {columns}"
-    together = [one for one in actions if one.shared and one.shared == action.shared and one.mode == action.mode]
+    together = [
+        other for other in actions if other.shared and other.shared == action.shared and other.mode == action.mode
+    ]
     if len(together) > _MAX_KEYS:
         return together, action.shared
     for ids, text in SHARED_ROWS:
         if action.id in ids:
-            return [one for one in actions if one.id in ids], text
+            return [other for other in actions if other.id in ids], text
     return [action], action.title
 
 

@@ -189,8 +189,8 @@ class Keymap:
         )
         if len(hint) < _MAX_HINT_WIDTH:
             return hint
-        kinds = {one for group in groups.values() for action in group for one in action.kinds}
-        return f"{display(key)}: only for {listing([f'{one.value}s' for one in Kind if one in kinds], 6)}"
+        kinds = {target for group in groups.values() for action in group for target in action.kinds}
+        return f"{display(key)}: only for {listing([f'{target.value}s' for target in Kind if target in kinds], 6)}"
 
     def quit_hint(self, *, typing: bool = False) -> str:
         """Returns a hint on how to quit. While ``typing``, omits the keys that would be entered as text."""
@@ -243,9 +243,9 @@ def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: 
     if kinds and kind not in kinds:
         if len(kinds) > _MAX_KINDS:
             return f"{label}: not for {f'{kind.value}s' if kind is not None else 'these rows'}"
-        return f"{label}: only for {listing([f'{one.value}s' for one in Kind if one in kinds])}"
+        return f"{label}: only for {listing([f'{target.value}s' for target in Kind if target in kinds])}"
     views = frozenset[str]().union(*(action.views for action in actions))
-    return f"{label}: only in {listing([title(one) for one in VIEWS if one in views & LIST_IDS])}"
+    return f"{label}: only in {listing([title(view) for view in VIEWS if view in views & LIST_IDS])}"
 
 
 def _docker_equivalent(name: str, kind: Kind | None) -> str:
@@ -292,7 +292,7 @@ def _apply_bindings(
         actions = _drop_yielding_keys(actions, keys)
         # A key that moves to another action frees the old one, so apply all bindings at once and drop the last
         # conflicting one until none conflict.
-        conflicts = [_blame(one, two, key, view, requested) for one, two, key, view in _pairs(actions)]
+        conflicts = [_blame(first, second, key, view, requested) for first, second, key, view in _pairs(actions)]
         blamed = {clash.where: clash for clash in reversed(conflicts) if clash.where in requested}
         if not blamed:
             return actions, problems
@@ -306,8 +306,8 @@ def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, 
     """Unbinds the default key of a ``low_priority`` action if the user has bound that key to another action."""
     lost = {
         (later.id, key)
-        for one, two, key, _ in _pairs(actions)
-        for later, other in ((one, two), (two, one))
+        for first, second, key, _ in _pairs(actions)
+        for later, other in ((first, second), (second, first))
         if later.low_priority and later.id not in bindings and other.id in bindings
     }
     return tuple(
@@ -359,7 +359,7 @@ def clashes(actions: Iterable[ActionSpec]) -> list[KeyConflict]:
 
     Variants of one operation, such as ``service.restart`` and ``container.restart``, may share a key.
     """
-    return [_blame(one, two, key, view, {}) for one, two, key, view in _pairs(tuple(actions))]
+    return [_blame(first, second, key, view, {}) for first, second, key, view in _pairs(tuple(actions))]
 
 
 def _pairs(actions: Sequence[ActionSpec]) -> Iterable[tuple[ActionSpec, ActionSpec, str, str]]:

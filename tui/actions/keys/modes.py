@@ -104,7 +104,7 @@ class ModeKeys:
         ``modes`` names the sets of key bindings to search, such as ``form``. The first set that has the key wins.
         """
         name = normalize_key(key)
-        return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
+        return next((action for mode in modes if (action := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
         """Returns the actions whose shortcuts work in the given page states, such as ``["form.list", "form"]``.
@@ -125,7 +125,7 @@ class ModeKeys:
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
         """Returns the key hints for a dialog's bottom border, such as ``[("^s", "send"), ("1 2", "choose")]``."""
         by_label: dict[str, list[str]] = {}
-        for action in (one for one in self.of(modes) if one.footer):
+        for action in (bound for bound in self.of(modes) if bound.footer):
             by_label.setdefault(action.shared or action.title, []).append(display(action.keys[0]))
         return [(" ".join(keys), label) for label, keys in by_label.items()]
 

@@ -28,7 +28,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     verb, _, rest = line.partition(" ")
     verb, rest = verb.lower(), rest.strip()
     action, typed = changing.LINE, line
-    dry_run = next(one for one in line_ctx.keymap.actions if one.id == "change.plan")
+    dry_run = next(candidate for candidate in line_ctx.keymap.actions if candidate.id == "change.plan")
     if verb == "plan":
         if not rest:
             return ":plan takes a docker command, such as :plan docker service scale web=5."
@@ -57,10 +57,10 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     if refused := refusal(action, context):
         return refused
     previews = [changing.preview_line(command, line_ctx.snapshot) for command in change.lines]
-    invalid = next((meaning for meaning in previews if meaning.invalid), None)
+    invalid = next((preview for preview in previews if preview.invalid), None)
     if invalid is not None:
         return invalid.text
-    text = " ".join(meaning.text for meaning in previews)
+    text = " ".join(preview.text for preview in previews)
     return ParsedCommand(action, context, text if action is changing.LINE else f"Dry run: {text}")
 
 
@@ -89,12 +89,12 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
 
 def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpec | None:
     """Returns the action for a shorthand command that changes something, such as ``:restart web``."""
-    actions = [one for one in verbs(line_ctx.keymap).get(verb, ()) if one.lines is not None]
+    actions = [action for action in verbs(line_ctx.keymap).get(verb, ()) if action.lines is not None]
     if len(actions) < 2:
         return next(iter(actions), None)
     key = find(line_ctx.snapshot, rest.split()[0], kinds_of(actions)) if rest else next(iter(line_ctx.targets), None)
     kind = key.kind if isinstance(key, Key) else None
-    return next((one for one in actions if kind in one.kinds), actions[0])
+    return next((action for action in actions if kind in action.kinds), actions[0])
 
 
 def _is_change(line: str) -> bool:

@@ -145,7 +145,7 @@ def _parse_verb(
 ) -> ParsedCommand | str:
     action = applicable_action(actions, line_ctx, args)
     if action.id == "view.nodes" and tail.startswith("-- "):
-        action, tail = next(one for one in line_ctx.keymap.actions if one.id == "run.all"), f"nodes {tail}"
+        action, tail = next(other for other in line_ctx.keymap.actions if other.id == "run.all"), f"nodes {tail}"
     if action.id == "run.all":
         return _all(action, tail, line_ctx)
     if action.id.startswith("view."):
@@ -194,7 +194,7 @@ def _for_targets(actions: Sequence[ActionSpec], targets: tuple[Key, ...], line_c
     """
     key = targets[0]
     action = next((action for action in actions if key.kind in action.kinds), None)
-    name = listing([name_of(line_ctx.snapshot, one) for one in targets])
+    name = listing([name_of(line_ctx.snapshot, target) for target in targets])
     if action is None:
         kinds = format_kinds(kinds_of(actions))
         return f"{name} is a {key.kind.value}; :{actions[0].verb} is for a {kinds}."

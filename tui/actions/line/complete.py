@@ -43,8 +43,8 @@ def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion,
     views = _lines(text, cursor, line_ctx)
     # After a partial word (``service up``), docker subcommands come first. After ``service `` alone, the view does.
     both = (*views, *changes) if change is None or not change.typed else (*changes, *views)
-    once = {one.insert.strip().removeprefix(":"): one for one in reversed(both)}
-    return tuple(one for one in both if once[one.insert.strip().removeprefix(":")] is one)
+    unique = {suggestion.insert.strip().removeprefix(":"): suggestion for suggestion in reversed(both)}
+    return tuple(suggestion for suggestion in both if unique[suggestion.insert.strip().removeprefix(":")] is suggestion)
 
 
 #: Start of a line that may be a mutating docker command. ``backends.change`` is imported only for such lines.

@@ -98,7 +98,7 @@ def _complete(text: str, start: int, line: str, at: int, has_verb: bool, line_ct
         offered = ()  # tab must not choose a stack that the user did not name
     if not has_verb:
         # Subcommands match by prefix only; names match more loosely.
-        offered = tuple(one for one in offered if one.text.startswith(typed))
+        offered = tuple(candidate for candidate in offered if candidate.text.startswith(typed))
     head, tail = text[: start + result.start], text[start + result.end :]
     title = f"{OWN_PROGRAM} …" if is_own and not has_verb else _title(result, offered, has_verb)
     words = []

@@ -193,10 +193,10 @@ def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
         except (re.error, OverflowError, RecursionError) as problem:
             error = f"{word} is not a valid regular expression ({problem}); escape special characters, as in \\(."
         else:
-            return (lambda whole, _small: pattern.search(whole) is not None), ""
+            return (lambda whole, _lowered: pattern.search(whole) is not None), ""
     if exact:
-        return (lambda whole, _small: word in whole), error
-    return (lambda _whole, small: word in small), error
+        return (lambda whole, _lowered: word in whole), error
+    return (lambda _whole, lowered: word in lowered), error
 
 
 def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
@@ -216,7 +216,7 @@ def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], 
     end = "" if open_end else r"(?![\w-])"
     flags = re.IGNORECASE if value == value.lower() else 0
     pattern = re.compile(rf"(?<![\w-]){re.escape(value)}{end}", flags)
-    return (lambda whole, _small: pattern.search(whole) is not None), ""
+    return (lambda whole, _lowered: pattern.search(whole) is not None), ""
 
 
 def _not(test: Test) -> Test:
@@ -279,7 +279,7 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
     )
     if read is None:
         metrics = dict.fromkeys(
-            (*(one for one in spec.measures if one[-1] != "%"), *(c.id for c in counts if not c.group))
+            (*(metric for metric in spec.measures if metric[-1] != "%"), *(c.id for c in counts if not c.group))
         )
         return name, None, _unknown("metric", match[1], spec, metrics)
     number = _NUMBER.fullmatch(value)

@@ -22,7 +22,7 @@ def _parse_endpoints(context: ActionContext) -> tuple[Key | None, str]:
     *first, to = context.arguments or ("",)
     if len(first) > 1 or any(map(is_url, first)):
         raise ValueError("trace takes a source and a destination, such as web db:5432")
-    source: Key | str | None = next((one for one in context.targets if one.kind in KINDS), None)
+    source: Key | str | None = next((key for key in context.targets if key.kind in KINDS), None)
     if first:
         source = find(context.snapshot, first[0], KINDS)
     elif is_url(to):

@@ -71,7 +71,7 @@ def shown(text: str) -> str:
 
 def require_published(snapshot: Snapshot, port: int, protocol: str) -> None:
     """Raises ``LookupError`` unless a service or container publishes the port."""
-    if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):
+    if not any((published.port, published.protocol) == (port, protocol) for published in relations(snapshot).ports):
         raise LookupError(f"Port {port} is not published.")
 
 
