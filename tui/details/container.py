@@ -243,7 +243,7 @@ def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -
         "init": extra.init,
         "tty": extra.tty,
     }
-    sheet.fact("options", (", ".join(word for word, on in special.items() if on), "warn" if extra.privileged else ""))
+    sheet.fact("options", (", ".join(name for name, on in special.items() if on), "warn" if extra.privileged else ""))
     sheet.fact("caps", capabilities(extra))
     sheet.fact("security", ", ".join(extra.security) if sheet.full else "")
     if container.service_id:

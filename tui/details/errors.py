@@ -105,7 +105,7 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False, 
     """
     logs = sheet.ctx.last_logs
     read = (task for task in tasks if task.failed and task.id in logs)  # a replay can go back to before the failure
-    task = max(read, key=lambda one: (not logs[one.id].loading, state_time(one)), default=None)
+    task = max(read, key=lambda failed: (not logs[failed.id].loading, state_time(failed)), default=None)
     if task is None:
         return
     tail = logs[task.id]

@@ -47,14 +47,14 @@ def event_key(event: Event) -> Key | None:
     kind = _KINDS.get(event.type)
     if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
         return None
-    if _is_of_link(event):
+    if _is_relay_event(event):
         return None
     if kind in (Kind.VOLUME, Kind.IMAGE):
         return Key(kind, f"{event.node_id}/{event.id}")
     return Key(kind, event.id)
 
 
-def _is_of_link(event: Event) -> bool:
+def _is_relay_event(event: Event) -> bool:
     return event.type == "service" and event.name.startswith(NAME_PREFIX)
 
 
@@ -76,7 +76,7 @@ def event_text(event: Event, snapshot: Snapshot) -> str:
     Events that create or remove dnet-tui's relay service (a temporary swarm service for reaching nodes without SSH) get
     their message from ``snapshot``, because the service's details are not yet known when the event arrives.
     """
-    if event.action in ("create", "remove") and _is_of_link(event):
+    if event.action in ("create", "remove") and _is_relay_event(event):
         return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
     return event.text
 

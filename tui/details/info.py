@@ -100,8 +100,12 @@ def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
     s.fact("live restore", _on(e.live_restore), ("" if e.live_restore else ", as required by a swarm", "muted"))
     s.fact("labels", ", ".join(e.labels))
     s.head("Contents")
-    held = ((e.containers_running, "running"), (e.containers_paused, "paused"), (e.containers_stopped, "stopped"))
-    s.fact("containers", ", ".join(f"{number(count)} {word}" for count, word in held))
+    counts_by_state = (
+        (e.containers_running, "running"),
+        (e.containers_paused, "paused"),
+        (e.containers_stopped, "stopped"),
+    )
+    s.fact("containers", ", ".join(f"{number(count)} {label}" for count, label in counts_by_state))
     s.fact("images", number(e.images))
     s.fact("data root", e.root_dir)
     s.head("Storage and logs")

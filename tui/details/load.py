@@ -90,11 +90,11 @@ def load_block(sheet: Sheet, key: Key) -> None:
     sheet.head("Load", shown + sampling_summary(node) if node is not None else "")
     of = f" of {percent(load.cpu_limit)}" if load.cpu_limit else ""
     throttled = f"throttled {percent(100 * load.throttled)} of the time" if load.throttled >= 0.01 else ""
-    _series(sheet, "cpu", [one.cpu for one in past], line(*cpu_line(load), of), load.cpu_limit or 100.0)
+    _series(sheet, "cpu", [sample.cpu for sample in past], line(*cpu_line(load), of), load.cpu_limit or 100.0)
     sheet.fact("", (throttled, "warn"))
     of = f" of {size(load.memory_limit)}" if load.memory_limit else ""
     killed = f"{plural(load.killed, 'process', 'processes')} OOM-killed" if load.killed else ""
-    _series(sheet, "memory", [one.memory for one in past], line(*memory_line(load), of), load.memory_limit)
+    _series(sheet, "memory", [sample.memory for sample in past], line(*memory_line(load), of), load.memory_limit)
     sheet.fact("", (killed, "err"))
     if workload is not None and (service := ctx.snapshot.services.get(workload.service_id)):
         sheet.fact("reserved", format_resources(service.resources.reserve_cpu, service.resources.reserve_memory))
@@ -104,7 +104,7 @@ def load_block(sheet: Sheet, key: Key) -> None:
         sheet.fact("disk", line(*metric_line(size(node.disk_free), node.disk_pressure), f" of {size(node.disk)} free"))
     for name, metric in (("net in", "received"), ("net out", "sent"), ("disk read", "read"), ("disk write", "written")):
         # Node history has only CPU and memory.
-        values = [getattr(one, metric) for one in past] if key.kind is not Kind.NODE else ()
+        values = [getattr(sample, metric) for sample in past] if key.kind is not Kind.NODE else ()
         if getattr(load, metric) >= 0:
             _series(sheet, name, values, rate_line(getattr(load, metric)))
 
@@ -133,7 +133,7 @@ def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
         return ()
     past = ctx.history(history_key(ctx.snapshot, key))
     node = ctx.snapshot.load.get(key.id)
-    cpu = [one.cpu for one in past]
+    cpu = [sample.cpu for sample in past]
     graph = (*histogram(cpu, 8, top=max(load.cpu_limit or 100.0, *cpu))[0], (" ", "")) if past else ()
     of = f" of {size(load.memory_limit)}" if load.memory_limit else ""
     disk = f"disk {rate(load.disk)}"

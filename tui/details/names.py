@@ -55,7 +55,7 @@ def expected_text(row: NameComparison, ctx: RenderContext) -> str:
         return "no such service" if row.state is NameState.WRONG else "external name"
     if expected is None:
         service = ctx.snapshot.services.get(key.id)
-        on = [one.name for one in relations(ctx.snapshot).networks_of(service) if not one.ingress] if service else []
+        on = [net.name for net in relations(ctx.snapshot).networks_of(service) if not net.ingress] if service else []
         return f"on {listing(on)}" if on else "on no network"
     if row.state is NameState.CHANGING:
         changing = f"{plural(len(expected.changing), 'task')} changing"
@@ -127,7 +127,7 @@ def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext
             state_cells = [_cell(state) for state in node_states] if wide else [_summary_cell(node_states, nodes)]
             rows.append((address, task, where.get(address, ""), *state_cells))
         sheet.grid((f"Targets of {entry.what}", "task", "runs on", *heads), rows)
-    if any(one.nodes for one in balanced):
+    if any(entry.nodes for entry in balanced):
         lacking = {view.name(node) for (node, _), balancer in view.balancers.items() if not balancer.has_ipvs}
         why = f"the node can reach the task; load balancing not checked (no IPVS on {listing(sorted(lacking))})"
         meaning = why if lacking else "the node has the task in its IPVS table and can reach it"

@@ -23,10 +23,8 @@ def node_of_container(snapshot: Snapshot, name: str) -> str:
     task ID. Any other name is ambiguous, because every node could have a container with that name.
     """
     containers, tasks = snapshot.containers.values(), snapshot.tasks.values()
-    node_ids = {one.node_id for one in containers if _is_id(name, one.id) or (one.task_id and one.name == name)}
-    node_ids |= {
-        one.node_id for one in tasks if _is_id(name, one.container_id) or _container_name(snapshot, one) == name
-    }
+    node_ids = {c.node_id for c in containers if _is_id(name, c.id) or (c.task_id and c.name == name)}
+    node_ids |= {t.node_id for t in tasks if _is_id(name, t.container_id) or _container_name(snapshot, t) == name}
     return node_ids.pop() if len(node_ids) == 1 else ""
 
 
@@ -49,8 +47,8 @@ def nodes_of(snapshot: Snapshot, names: Iterable[str]) -> frozenset[str] | None:
 
     Returns ``None`` if any of the names could refer to an object on any node.
     """
-    found = [_nodes_of_name(snapshot, name) for name in names]
-    return None if None in found else frozenset(id for ids in found for id in ids or ())
+    node_sets = [_nodes_of_name(snapshot, name) for name in names]
+    return None if None in node_sets else frozenset(id for ids in node_sets for id in ids or ())
 
 
 def _nodes_of_name(snapshot: Snapshot, name: str) -> frozenset[str] | None:

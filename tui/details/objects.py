@@ -178,8 +178,8 @@ def _ambiguous_error(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
 
 def format_kinds(kinds: Iterable[Kind]) -> str:
     """Formats kinds as ``service, task or container``."""
-    words = [kind.value for kind in kinds]
-    return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
+    kind_names = [kind.value for kind in kinds]
+    return " or ".join([", ".join(kind_names[:-1]), kind_names[-1]] if len(kind_names) > 1 else kind_names)
 
 
 def is_connected(snapshot: Snapshot, node_id: str) -> bool:

@@ -52,7 +52,7 @@ def plan_rows(plan: Plan, cells: int, *, with_command: bool = True) -> list[Line
         *_alternatives(plan, cells),
         *_warnings(plan.footnotes, cells),
         BLANK,
-        *(row for word, text in plan.facts for row in _fact(word, text, cells, limit or 4)),
+        *(row for label, text in plan.facts for row in _fact(label, text, cells, limit or 4)),
         *(_fact("command", plan.redacted_command, cells) if with_command else ()),
         *_file_notes("No effect in Swarm", [note for note in plan.file_notes if not note.translated], cells),
         *_file_notes("Translated", [note for note in plan.file_notes if note.translated], cells),
@@ -93,7 +93,7 @@ def _file_notes(title: str, notes: Sequence[FileNote], cells: int) -> list[Line]
 def _variables(variables: Sequence[Variable], cells: int) -> list[Line]:
     if not variables:
         return []
-    rows = [(one.name, one.value or muted("empty"), muted(one.origin)) for one in variables]
+    rows = [(var.name, var.value or muted("empty"), muted(var.origin)) for var in variables]
     out = section("Variables", plural(len(variables), "variable"), cells)
     return [*out, *grid(("NAME", "VALUE", "FROM"), rows, cells, "lll", "mml")]
 

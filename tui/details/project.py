@@ -15,7 +15,7 @@ from tui.text.span import Line, muted
 
 def project_state_counts(project: Project, ctx: RenderContext) -> Mapping[str, int]:
     """Counts the project's containers by state."""
-    return Counter(container_status(one, ctx.snapshot)[0] for one in project.containers)
+    return Counter(container_status(container, ctx.snapshot)[0] for container in project.containers)
 
 
 def project_state_line(project: Project, ctx: RenderContext) -> Line:

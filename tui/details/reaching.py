@@ -75,10 +75,14 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
     Long node lists are shortened, and repeated in full at the end, so that the security warning stays near the top.
     """
     sheet = Sheet(ctx, cells)
-    reasons = _grouped(ctx, ((one.reason if one else _TRYING, id) for id, one in choices.obstacles.items()))
+    reasons = _grouped(
+        ctx, ((obstacle.reason if obstacle else _TRYING, id) for id, obstacle in choices.obstacles.items())
+    )
     pulls = _grouped(ctx, ((plan.image, plan.node_id) for plan in choices.servable if plan.may_pull))
     unserved = _grouped(ctx, ((f"{p.problem}. {p.hint}".strip(), p.node_id) for p in choices.plans if p.problem))
-    fixes = _grouped(ctx, ((one.fix, id) for id, one in choices.obstacles.items() if one and one.fix))
+    fixes = _grouped(
+        ctx, ((obstacle.fix, id) for id, obstacle in choices.obstacles.items() if obstacle and obstacle.fix)
+    )
 
     def add(groups: Mapping[str, list[str]], symbol: str, indent: int = 0) -> None:
         for text, names in list(groups.items())[:_GROUPS]:
@@ -148,7 +152,7 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
 def missing_key_rows(obstacles: Mapping[str, SshObstacle], ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Renders instructions for a user who has no SSH key for the nodes: provide a key, or else use a password."""
     sheet = Sheet(ctx, cells)
-    for obstacle, names in _grouped(ctx, ((one, id) for id, one in obstacles.items())).items():
+    for obstacle, names in _grouped(ctx, ((obstacle, id) for id, obstacle in obstacles.items())).items():
         sheet.text(bullet("look"), (listing(names, _NAMES), "strong"), f": {obstacle.reason}", hang=2)
         sheet.gap()
         sheet.text((obstacle.fix, "strong bold"), indent=2)

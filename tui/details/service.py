@@ -125,7 +125,7 @@ def _loading(ctx: RenderContext) -> Line:
 
 def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealth]:
     """Sorts a service's replicas by slot number, or by node name for a global service."""
-    return sorted(slots, key=lambda one: (one.slot, "" if one.slot else snapshot.node_name(one.node_id), one.node_id))
+    return sorted(slots, key=lambda s: (s.slot, "" if s.slot else snapshot.node_name(s.node_id), s.node_id))
 
 
 def _problems_first(slot: SlotHealth) -> tuple[int, int, str]:
@@ -141,19 +141,23 @@ def _addresses(task: Task, show_all: bool) -> str:
 def _replica_loads(sheet: Sheet, key: Key) -> None:
     """Adds a table of a service's busiest replicas to a detail pane. Unusually high CPU usage is highlighted."""
     ctx = sheet.ctx
-    loads = sorted(replicas(ctx.snapshot, key), key=lambda one: -one[1].cpu)
+    loads = sorted(replicas(ctx.snapshot, key), key=lambda item: -item[1].cpu)
     if not loads:
         return
     from statistics import median
 
     median_cpu, related = median(load.cpu for _, load in loads), relations(ctx.snapshot)
     named = [
-        (related.task_name(one) if isinstance(one, Task) else container_name(one, ctx.snapshot), one, load)
-        for one, load in sheet.first(loads, _REPLICAS)
+        (
+            related.task_name(replica) if isinstance(replica, Task) else container_name(replica, ctx.snapshot),
+            replica,
+            load,
+        )
+        for replica, load in sheet.first(loads, _REPLICAS)
     ]
-    named.sort(key=lambda one: (len(one[0]), one[0]))
+    named.sort(key=lambda item: (len(item[0]), item[0]))
     histories = [
-        [past.cpu for past in ctx.history(history_key(ctx.snapshot, one.key))][-_SMALL:] for _, one, _ in named
+        [past.cpu for past in ctx.history(history_key(ctx.snapshot, replica.key))][-_SMALL:] for _, replica, _ in named
     ]
     top = max((value for past in histories for value in past), default=0.0)
     rows: list[tuple[Line | str, ...]] = []
@@ -257,7 +261,7 @@ def _settings(sheet: Sheet, service: Service) -> None:
     sheet.fact("command", join(redacted_arguments((*s.command, *s.args))))
     sheet.fact("user", spaced(s.user, labelled("in", s.workdir)))
     sheet.fact("hostname", s.hostname)
-    sheet.fact("options", ", ".join(word for word, on in (("read-only rootfs", s.read_only), ("init", s.init)) if on))
+    sheet.fact("options", ", ".join(name for name, on in (("read-only rootfs", s.read_only), ("init", s.init)) if on))
     sheet.fact("caps", spec_text.capabilities(s))
     for name, path in s.configs:
         sheet.fact("config", name, (f" {sym('to')} {path}" if path else "", "muted"))

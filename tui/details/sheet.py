@@ -243,7 +243,7 @@ def pairs(values: Mapping[str, str]) -> list[Line]:
 def tally(counts: Mapping[str, int]) -> Line:
     """Formats counts by state, worst first: ``✗ 1 failing  ● 3 healthy``."""
     ordered = sorted(counts.items(), key=lambda item: (rank(item[0]), item[0]))
-    return spaced(*(health_state(word, f"{count} {word}") for word, count in ordered), gap=2)
+    return spaced(*(health_state(status, f"{count} {status}") for status, count in ordered), gap=2)
 
 
 def one_row(label: str, *value: str | Span | Line, cells: int, width: int = 10) -> Line:

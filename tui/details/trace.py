@@ -67,7 +67,7 @@ def fixable(report: TraceReport) -> NetworkFault | None:
 
     This is the cause of the failure, if one was found. Otherwise, it is the first additional warning that has a fix.
     """
-    return report.fault or next((one for one in report.remarks if one.fix), None)
+    return report.fault or next((remark for remark in report.remarks if remark.fix), None)
 
 
 def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport, key: str) -> None:
@@ -138,7 +138,7 @@ def _tested(sheet: Sheet, report: TraceReport) -> None:
     sheet.gap()
     names = sheet.ctx.snapshot.node_name
     probed = [
-        f"{names(one.node_id) or 'this machine'} ({one.method})" for one in report.nodes if one.method is not None
+        f"{names(node.node_id) or 'this machine'} ({node.method})" for node in report.nodes if node.method is not None
     ]
     sheet.fact("tested", (f"on {listing(probed, 8)}" if probed else "", "muted"))
 

@@ -150,8 +150,8 @@ def _idle_neighbours(
     sides = ((flow.caller.key, flow.called.key) for flow in traffic.flows)
     peers = {service_of(side, snapshot) for both in sides if not own.isdisjoint(both) for side in both}
     near = relations(snapshot).reaches(service)
-    idle = [one for one in near if is_up(one.service) and one.service.key not in peers]
-    ports = {service_of(one.container, snapshot): one for one in reversed(traffic.listeners) if not one.loopback}
+    idle = [peer for peer in near if is_up(peer.service) and peer.service.key not in peers]
+    ports = {service_of(sock.container, snapshot): sock for sock in reversed(traffic.listeners) if not sock.loopback}
     for neighbour in idle if len(idle) <= _MAX_IDLE else ():
         other = FlowEndpoint(key=neighbour.service.key, name=neighbour.service.name)
         port, network = ports.get(other.key), listing([network.name for network in neighbour.networks])
@@ -181,7 +181,7 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
     if row.has_traffic:
         per_task = _pair_facts(sheet, row.flow)
         facts = sheet.lines[:4]
-        compact = compact or (*facts, *(one_row(side, words, cells=cells, width=LABEL) for side, words in per_task))
+        compact = compact or (*facts, *(one_row(side, counts, cells=cells, width=LABEL) for side, counts in per_task))
     else:
         sheet.fact("port", f"{row.flow.port}/{row.flow.protocol}" if row.flow.port else "")
         sheet.fact("network", row.flow.network)
@@ -281,7 +281,7 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
     if report.networks:
         sheet.head("Unused networks", since)
         for network in report.networks[:_MAX_ROWS]:
-            names = listing([one.name for one in related.services_on(network)])
+            names = listing([service.name for service in related.services_on(network)])
             sheet.text(network.name, (f"   {names or 'no services attached'}", "muted"), hang=2)
         sheet.more(len(report.networks) - _MAX_ROWS)
 
@@ -292,7 +292,7 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
     A service depends on another if its configuration names that service, as in ``DB_HOST=db``.
     """
     report = unused(traffic, ctx.snapshot)
-    rows = [cut_line(_unmet(one), cells) for one in report.dependencies]
+    rows = [cut_line(_unmet(dependency), cells) for dependency in report.dependencies]
     if len(rows) > 4:
         rows[3:] = [line((f"{len(rows) - 3} more", "muted"))]
     ports = [
@@ -304,7 +304,7 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
         )
         for port in report.ports
     ]
-    for label, items in (("ports", ports), ("networks", [line(one.name) for one in report.networks])):
+    for label, items in (("ports", ports), ("networks", [line(net.name) for net in report.networks])):
         if items:
             rows.append(one_row(label, *on_rows(items, cells - 10, 1), cells=cells))
     return tuple(rows) or (line(("Every service named in an environment variable has received traffic.", "muted")),)

@@ -82,8 +82,8 @@ def held_questions(ctx: RenderContext) -> set[Question]:
     for those nodes, rather than dnet-tui's relay service (a temporary swarm service).
     """
     node_ids = (*blocked_nodes(ctx), *linked_nodes(ctx)) if ctx.ssh_prompts else ()
-    asked = (question_of(ctx.access_status[node_id], ctx) for node_id in node_ids)
-    return {question for question in asked if question is not None}
+    questions = (question_of(ctx.access_status[node_id], ctx) for node_id in node_ids)
+    return {question for question in questions if question is not None}
 
 
 def access_line(node: Node, ctx: RenderContext) -> Line:
@@ -176,7 +176,7 @@ def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Q
     else:
         return None
     hops = [hop for target in targets for hop in (*target.jump, target)]
-    return next((asked for asked, _ in ctx.ssh_prompts if any(_is_about(asked, hop) for hop in hops)), None)
+    return next((prompt for prompt, _ in ctx.ssh_prompts if any(_is_about(prompt, hop) for hop in hops)), None)
 
 
 def _is_about(question: Question, target: SshTarget) -> bool:
@@ -350,7 +350,7 @@ def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
     if not ctx.snapshot.relays or (own is not None and not own.service):
         return
     names = {status.relay.service for status in ctx.access_status.values() if status.relay is not None}
-    runs = {one.run for one in ctx.snapshot.relays.values() if one.name in names}
+    runs = {relay.run for relay in ctx.snapshot.relays.values() if relay.name in names}
     for relay in ctx.snapshot.relays.values():
         if relay.node_id == node.id and relay.run not in runs:
             since = f" {age(relay.created, ctx.now)} ago" if relay.created is not None else ""
@@ -472,7 +472,7 @@ def login_rows(
     sheet.fact(
         "login", address(target), (f"  {access_status.link.login}" if access_status.link is not None else "", "muted")
     )
-    others = [address(one) for one in access_status.targets if one is not target]
+    others = [address(other) for other in access_status.targets if other is not target]
     sheet.fact("also tried", (", ".join(others), "muted"))
     if access_status.problem is not None:
         sheet.fact("why", (str(access_status.problem), "err"))

@@ -95,10 +95,10 @@ def _steps(progress: JoinProgress, cells: int) -> list[Line]:
         else:
             mark = (f"{sym('ended')} ", "faint")
         spans.append((mark, (_STEP_LABELS.get(name, name), "" if name in progress.done else "muted")))
-    needed = [line_width(one) for one in spans]
+    needed = [line_width(step) for step in spans]
     gap = min(6, (cells - 2 - sum(needed)) // len(STEPS))
     if gap < 1:
-        return [line("  ", *one) for one in spans]
+        return [line("  ", *step) for step in spans]
     bars: list[Span] = [("  ", "")]
     labels: list[Span] = [("  ", "")]
     for name, step, size in zip(STEPS, spans, needed, strict=True):

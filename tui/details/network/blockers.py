@@ -17,7 +17,7 @@ _KINDS = {UsageKind.STOPPED: "stopped", UsageKind.STALE: "stale"}
 
 
 def blocker_rows(
-    held: Sequence[NetworkUser],
+    holders: Sequence[NetworkUser],
     numbers: Mapping[int, int],
     selected: NetworkUser | None,
     cells: int,
@@ -30,16 +30,16 @@ def blocker_rows(
     tasks: bool = True,
 ) -> list[Line]:
     """Renders the explanation of why a network cannot be removed, with a table of what still uses it."""
-    held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
+    holders = [h for h in holders if tasks or h.kind is not UsageKind.TASK]
     rows: list[Line] = [BLANK, *wrapped(f"{sym('fail')} {message}", cells, "err", limit=3), BLANK]
     wide = cells >= 90
-    sizes = _sizes(held, cells, wide)
+    sizes = _sizes(holders, cells, wide)
     head = [("USED BY", sizes[0]), ("KIND", sizes[1])]
     head += [("NODE", sizes[2]), ("ADDRESS", sizes[3])] if wide else []
     rows.append(line(" ", *((title.ljust(size), "muted") for title, size in head), ("ACTION", "muted")))
-    for holder in _shown(held):
+    for holder in _shown(holders):
         rows.append(_row(holder, numbers.get(id(holder), 0), holder is selected, sizes, wide, cells))
-    hidden = len(held) - len(_shown(held))
+    hidden = len(holders) - len(_shown(holders))
     if hidden:
         rows.append(((f" and {hidden} more tasks", "muted"),))
     if missing:
@@ -61,16 +61,16 @@ def format_unchecked(missing: Sequence[tuple[str, str]]) -> str:
     return ", ".join(f"{listing(names, 3)} ({why})" for why, names in list(reasons.items())[:4])
 
 
-def _sizes(held: Sequence[NetworkUser], cells: int, wide: bool) -> tuple[int, int, int, int]:
-    names = max((len(h.name) + (2 if h.kind is UsageKind.TASK else 0) for h in held), default=8)
+def _sizes(holders: Sequence[NetworkUser], cells: int, wide: bool) -> tuple[int, int, int, int]:
+    names = max((len(h.name) + (2 if h.kind is UsageKind.TASK else 0) for h in holders), default=8)
     room = 26 if wide else max(12, cells - 44)
     return min(max(names + 2, 14), room), 11, 13, 18
 
 
-def _shown(held: Sequence[NetworkUser]) -> list[NetworkUser]:
-    if len(held) <= MAX_HOLDERS:
-        return list(held)
-    return [h for h in held if h.kind is not UsageKind.TASK][:MAX_HOLDERS]
+def _shown(holders: Sequence[NetworkUser]) -> list[NetworkUser]:
+    if len(holders) <= MAX_HOLDERS:
+        return list(holders)
+    return [h for h in holders if h.kind is not UsageKind.TASK][:MAX_HOLDERS]
 
 
 def _row(holder: NetworkUser, number: int, selected: bool, sizes: Sequence[int], wide: bool, cells: int) -> Line:

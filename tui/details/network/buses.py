@@ -63,7 +63,7 @@ class _CallGraph:
             calls[pair.caller].append(pair.called)
             self._neighbours[pair.caller].append(pair.called)
             self._neighbours[pair.called].append(pair.caller)
-        running = sorted((one.key for one in snapshot.services.values() if is_up(one)), key=self.name)
+        running = sorted((service.key for service in snapshot.services.values() if is_up(service)), key=self.name)
         self._order = dict[Side, None]()
         """The services in left-to-right order. Each client is followed by its servers, busiest first. Services without
         traffic come last.
@@ -100,7 +100,7 @@ class _CallGraph:
             if len(near) < room < len(self._order):
                 near += [other for other in dict.fromkeys(self._neighbours.get(side, ())) if other not in near]
         chosen = set(list(dict.fromkeys((*near, *self._order)))[:room])
-        return [one for one in self._order if one in chosen]
+        return [side for side in self._order if side in chosen]
 
 
 _MAP: Memo[_CallGraph] = Memo()
@@ -133,14 +133,14 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
             for side in (pair.caller, pair.called):
                 joined.setdefault(side, set()).add(pair.network)
     elsewhere = {pair.network for pair in graph.pairs} - lanes.keys()
-    swarm = (one.name for one in snapshot.networks.values() if one.is_swarm and not one.config_only)
+    swarm = (net.name for net in snapshot.networks.values() if net.is_swarm and not net.config_only)
     on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*lanes, *swarm))}
     on = {name: there for name, there in on.items() if there or name not in elsewhere}
     canvas = Canvas(cells, height)
     canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} connected {sym('heavy')}{sym('more')}", "faint")
     canvas.text(2, 1, "NETWORK", "muted")
     for side, x in at.items():
-        stack, name = (cut_text(word, step - 1, "m") for word in graph.name(side))
+        stack, name = (cut_text(text, step - 1, "m") for text in graph.name(side))
         color = "onaccent on_accent bold" if side == focus else "" if graph.has_traffic(side) else "muted"
         canvas.text(x - width(stack) // 2, 0, stack, "muted")
         canvas.text(x - width(name) // 2, 1, name, color)
@@ -214,12 +214,12 @@ def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
 def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
     """Adds a connection's arrow to the first diagram row where it overlaps no other arrow, or to a new row."""
 
-    def ends(one: _BusPair) -> list[int]:
-        return sorted((at[one.caller], at[one.called]))
+    def ends(arrow: _BusPair) -> list[int]:
+        return sorted((at[arrow.caller], at[arrow.called]))
 
     left, right = ends(pair)
     for lane in lanes:
-        if all(right <= ends(one)[0] or ends(one)[1] <= left for one in lane):
+        if all(right <= ends(arrow)[0] or ends(arrow)[1] <= left for arrow in lane):
             lane.append(pair)
             return
     lanes.append([pair])

@@ -186,8 +186,8 @@ def _drawing(ctx: RenderContext, cells: int, driver: str) -> list[Line]:
     canvas = Canvas(cells, _ROWS)
     for y, name, caption in _LEVELS:
         canvas.text(2, y, name, "strong bold")
-        for index, word in enumerate(caption):
-            canvas.text(2, y + 1 + index, word, "muted")
+        for index, text in enumerate(caption):
+            canvas.text(2, y + 1 + index, text, "muted")
     room = cells - _LABELS - 2
     trees = _trees(ctx, room, driver)
     if not trees:
@@ -195,7 +195,7 @@ def _drawing(ctx: RenderContext, cells: int, driver: str) -> list[Line]:
         return canvas.lines()
     total = sum(t.cells for t in trees) + 2 * (len(trees) - 1)
     top = max(total, 24)
-    canvas.box(_LABELS, 0, top, next((words for words in _DAEMON if width(words) + 4 <= top), _DAEMON[-1]), "", "line")
+    canvas.box(_LABELS, 0, top, next((text for text in _DAEMON if width(text) + 4 <= top), _DAEMON[-1]), "", "line")
     x = _LABELS
     for tree in trees:
         _tree(canvas, tree, x, "accent" if tree.driver == driver else "line", tree.driver == driver)

@@ -44,7 +44,7 @@ def flags(network: Network) -> str:
         f"from {network.config_from}" if network.config_from else "",
         f"parent {network.options['parent']}" if network.options.get("parent") else "",
     ]
-    return " ".join(word for word in parts if word)
+    return " ".join(part for part in parts if part)
 
 
 #: The predefined networks of every engine, and their purpose.
@@ -132,7 +132,7 @@ def _addresses(sheet: Sheet, network: Network) -> None:
         (use.containers, "for containers"),
         (use.balancers, "for load balancers"),
     )
-    sheet.note(", ".join(f"{count} {word}" for count, word in parts if count))
+    sheet.note(", ".join(f"{count} {label}" for count, label in parts if count))
     if network.ipam.driver not in ("", "default"):
         sheet.fact("IPAM", network.ipam.driver)
 

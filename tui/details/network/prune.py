@@ -106,9 +106,9 @@ def summary_rows(removed: Sequence[UnusedNetwork], older: float, label: str, cel
 
 
 def _span(seconds: float) -> str:
-    for size, word in ((86400.0, "day"), (3600.0, "hour"), (60.0, "minute")):
+    for size, unit in ((86400.0, "day"), (3600.0, "hour"), (60.0, "minute")):
         if seconds >= size:
-            return plural(round(seconds / size), word)
+            return plural(round(seconds / size), unit)
     return plural(round(seconds), "second")
 
 

@@ -134,7 +134,7 @@ def _on_failure(run: Rollout) -> str:
 def _rollback_preview(run: Rollout) -> Line:
     """Renders what a rollback would do: the image to return to, the number of replicas and the estimated time."""
     config = policy(run.service, rollback=True)
-    changed = sum(one.step not in (ReplicaStep.WAITING, ReplicaStep.NEXT, ReplicaStep.KEPT) for one in run.replicas)
+    changed = sum(r.step not in (ReplicaStep.WAITING, ReplicaStep.NEXT, ReplicaStep.KEPT) for r in run.replicas)
     batch_size = config.parallelism or max(1, changed)
     back = run.sides.other if run.sides.images_differ else ""
     first = line(image_line(short_image(back)), ", ") if back else line("previous settings, ")

@@ -64,15 +64,15 @@ class CurrentRevision(Struct, frozen=True):
             "reverted": drift and drift.rolled_back and not failed,
             "unknown": drift and drift.problem,
         }
-        return tuple(word for word, applies in conditions.items() if applies)
+        return tuple(label for label, applies in conditions.items() if applies)
 
 
 def current_revision(stack: Stack, ctx: RenderContext) -> CurrentRevision:
     configs = ctx.snapshot.own_configs
     now = ctx.now + (clock.significant if (clock := ctx.snapshot.clocks.get(ctx.snapshot.node_id)) else 0.0)
     locks = (each for each in configs.values() if each.labels.get(LOCK_LABEL) == stack.name)
-    held = next((each for each in locks if now - (each.updated or 0.0) < LOCK_EXPIRY), None)
-    holder = (held.labels.get(f"{LOCK_LABEL}.user") or "someone") if held else ""
+    lock = next((each for each in locks if now - (each.updated or 0.0) < LOCK_EXPIRY), None)
+    holder = (lock.labels.get(f"{LOCK_LABEL}.user") or "someone") if lock else ""
     numbered = {
         int(number): configs[id]
         for id in stack.own_configs
@@ -86,15 +86,15 @@ def current_revision(stack: Stack, ctx: RenderContext) -> CurrentRevision:
     return CurrentRevision(max(numbered), newest.labels.get(STATUS_LABEL, ""), newest.created, holder, drift)
 
 
-def status_line(word: str) -> Line:
+def status_line(status: str) -> Line:
     """Formats the status of a stack revision, such as ``deployed``, ``failed`` or ``drifted``, with its symbol."""
-    return state(_LOOKS.get(word, "unknown"), word or "unknown")
+    return state(_LOOKS.get(status, "unknown"), status or "unknown")
 
 
 def revision_cell(current: CurrentRevision) -> Line:
     """Formats a stack's revision number and status for a table cell: ``4 ▲ drifted``, ``5 ✗ failed, drifted``."""
-    words = current.remarks
-    remarks = state(_LOOKS.get(words[0], "unknown"), ", ".join(words)) if words else ()
+    labels = current.remarks
+    remarks = state(_LOOKS.get(labels[0], "unknown"), ", ".join(labels)) if labels else ()
     return spaced(str(current.number or ""), remarks, gap=1)
 
 
@@ -156,8 +156,10 @@ def add_changes(sheet: Sheet, changes: Sequence[ServiceChange], stack: str, limi
     If ``limit`` is not 0, at most that many settings are shown per service.
     """
     for change in changes:
-        mark, style, word = _MARKS[change.action]
-        sheet.text((f"{mark} ", style), (change.name.removeprefix(f"{stack}_"), "strong"), (word and f" {word}", style))
+        mark, style, label = _MARKS[change.action]
+        sheet.text(
+            (f"{mark} ", style), (change.name.removeprefix(f"{stack}_"), "strong"), (label and f" {label}", style)
+        )
         shown = change.values[:limit] if limit else change.values
         for value in shown:
             sheet.text(_value_line(value), indent=4, hang=2)

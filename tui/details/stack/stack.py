@@ -49,8 +49,8 @@ def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
         return health_state("stopped")
     quiet = {"healthy", "complete", "running"}
     if set(counts) <= quiet:
-        word = min(counts, key=lambda w: (w != "healthy", w))
-        return health_state(word)
+        status = min(counts, key=lambda w: (w != "healthy", w))
+        return health_state(status)
     return tally({w: n for w, n in counts.items() if w not in quiet})
 
 
