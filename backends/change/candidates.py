@@ -20,8 +20,8 @@ from backends.model.routes import SubnetRoute
 from backends.state.drivers import DRIVERS
 from backends.state.wording import plural
 
-#: Returns (path, description) for the local paths that match a typed prefix and, for files, one of the suffixes, if any
-#: are given. Directories end with a slash.
+#: A function that takes a typed prefix and a tuple of file name suffixes, and returns (path, description) for each
+#: matching local path. An empty tuple allows all files. Directories end with a slash.
 PathLister = Callable[[str, tuple[str, ...]], Sequence[tuple[str, str]]]
 
 
@@ -34,7 +34,7 @@ class Candidate:
     more: bool = False
     """True if the candidate is only the start of a value, such as ``spread=``, and the user must type the rest."""
     creates: str = ""
-    """Name of the network to create if this candidate is chosen; ``text`` ends with this name."""
+    """If not empty, choosing this candidate creates a network with this name. ``text`` ends with the same name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +47,7 @@ class CompletionContext:
     api_version: str = ""
     paths: PathLister = lambda typed, suffixes: ()
     subject: Service | Node | None = None
-    """The service or node named in the command, for flags whose candidates depend on it."""
+    """The service or node named in the command. For example, ``--env-rm`` offers the variables of this service."""
     is_local: bool = False
     """True if the engine runs on this machine, so bind mount sources are local paths."""
 

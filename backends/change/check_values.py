@@ -14,7 +14,7 @@ from backends.change.cli.flag_error import BadValue
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.diagnostic import Diagnostic, choose_from, error, warning
 
-#: Linux capabilities (``capabilities(7)``, up to kernel 6.12) without their prefix.
+#: Linux capabilities (``capabilities(7)``, up to kernel 6.12) without the ``CAP_`` prefix.
 CAPABILITIES = (
     *("AUDIT_CONTROL", "AUDIT_READ", "AUDIT_WRITE", "BLOCK_SUSPEND", "BPF", "CHECKPOINT_RESTORE", "CHOWN"),
     *("DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "IPC_LOCK", "IPC_OWNER", "KILL", "LEASE"),
@@ -23,7 +23,7 @@ CAPABILITIES = (
     *("SYSLOG", "SYS_MODULE", "SYS_NICE", "SYS_PACCT", "SYS_PTRACE", "SYS_RAWIO", "SYS_RESOURCE", "SYS_TIME"),
     *("SYS_TTY_CONFIG", "WAKE_ALARM"),
 )
-#: Signals by name, without SIG.
+#: Signal names without the ``SIG`` prefix.
 SIGNALS = (
     *("ABRT", "ALRM", "BUS", "CHLD", "CONT", "FPE", "HUP", "ILL", "INT", "IO", "KILL", "PIPE", "POLL", "PROF"),
     *("PWR", "QUIT", "SEGV", "STKFLT", "STOP", "SYS", "TERM", "TRAP", "TSTP", "TTIN", "TTOU", "URG", "USR1", "USR2"),
@@ -78,7 +78,8 @@ def check_api_version(
 def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
     """Reports flags that need a newer API version than the engine has.
 
-    This includes flags that the docker CLI sends unchecked, and that an older engine silently ignores.
+    This includes flags that the docker CLI sends without checking the version, and that an older engine silently
+    ignores.
     """
     for name in options:
         for since in (table[name].since, table[name].real_since):

@@ -39,11 +39,11 @@ class CleanUp:
     containers: frozenset[str] = frozenset()
     images: frozenset[str] = frozenset()
     kept: Mapping[str, str] = field(default_factory=dict)
-    """Reason why an unused image is kept, by image ID."""
+    """Maps the ID of each unused image that is not removed to the reason why it is kept."""
     cache_until: float | None = None
-    """Build cache used after this time is kept."""
+    """Build cache that was used after this Unix time is kept; ``None`` if there is no ``until`` filter."""
     filters: tuple[str, ...] = ()
-    """The ``pruneFilters`` that apply."""
+    """The filters that apply to the cleanup, from ``pruneFilters`` in docker's ``config.json``."""
     refusal: str = ""
     """Reason why the cleanup cannot run, as a sentence fragment; empty if it can."""
 

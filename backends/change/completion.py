@@ -48,7 +48,7 @@ class Completion:
     """The part of the value typed so far."""
 
 
-#: Keys of the long value syntax and their possible values, by flag type.
+#: For each flag type that takes ``key=value,key=value``, such as ``--mount``, its keys and their possible values.
 _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType(
     {
         "mount": {
@@ -134,7 +134,7 @@ def _argument(verb: AnyVerb, parsed: Parsed, typed: str, context: CompletionCont
         return _completion(typed, () if parsed.ended else _flags(verb, parsed.values, context))
     source = verb.sources[min(number, len(verb.sources) - 1)] if verb.sources else Source.NONE
     if verb.name == "stack deploy" and not typed:
-        return Completion(0, 0)  # completing the first name would deploy a new file to a stack the user did not name
+        return Completion(0, 0)  # filling in the first stack's name could deploy the file to the wrong stack
     if source is Source.CHOICES:
         options: Iterable[Candidate] = map(Candidate, verb.arguments.strip("()").split("|"))
     else:

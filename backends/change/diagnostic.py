@@ -46,12 +46,15 @@ def note(message: str, flag: str = "", suggestion: str = "") -> Diagnostic:
 
 
 def choose_from(listed: str) -> str:
-    """Turns a list of valid values into a suggestion; empty if there are none."""
+    """Returns the hint ``choose from a, b`` for the list of valid values ``a, b``; empty if the list is empty."""
     return f"choose from {listed}" if listed else ""
 
 
 def with_suggestion(text: str, suggestion: str) -> str:
-    """Appends a suggested fix to a message. A form shows "such as 5s" beside its field, but a sentence needs a verb."""
+    """Appends a suggested fix to an error message, after a semicolon.
+
+    A suggestion that is only an example is completed to a clause: ``such as 5s`` becomes ``use a value such as 5s``.
+    """
     lead_in = "use a value " if suggestion.startswith("such as ") else ""
     return f"{text}; {lead_in}{suggestion}" if suggestion else text
 

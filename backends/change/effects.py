@@ -40,15 +40,16 @@ class Action(StrEnum):
     If the old node still meets the task's constraints, ``note`` explains why the replacement cannot run there.
     """
     RENEW = "renew"
-    """A pending task is rejected, and another pending one takes its place."""
+    """Swarm rejects a pending task and creates a new pending task in its place."""
     OVERCOMMIT = "overcommit"
-    """The reservations on a node exceed its capacity, so the swarm may reject tasks of the service in
+    """The CPU or memory reserved on a node exceeds its capacity, so Swarm may reject tasks of the service named in
     ``PredictedEffect.owner``.
 
-    ``PredictedEffect.note`` names the services whose reservations the scheduler overlooks when it places tasks.
+    ``PredictedEffect.note`` names the services that cause this: the scheduler does not count their reservations when it
+    places tasks.
     """
     ABANDON = "abandon"
-    """A task leaves its node, and a local volume or bind mount stays behind."""
+    """A task leaves its node, and the data in its local volume or bind mount stays behind on that node."""
     UNMOUNT = "unmount"
     """A service no longer mounts a named volume that it had mounted read-write."""
     STALL = "stall"
@@ -103,11 +104,17 @@ class PredictedEffect:
     recoverable: bool = False
     """True for a removed object that can be recreated, or whose removal only frees disk space."""
     missing: bool = False
-    """True if the object to remove does not exist, which ``--force`` ignores."""
+    """True if the object to remove does not exist. With ``--force``, that is not an error."""
     resumed: bool = False
-    """True if the effect comes from an earlier service update that was waiting for a free node and may now continue."""
+    """True if the effect belongs to an earlier service update that was blocked because no node could run its tasks, and
+    that this command may unblock.
+    """
     housekeeping: bool = False
-    """True for a stack's revision, and for a version of a secret or config that no kept revision needs."""
+    """True if the effect only maintains dnet-tui's deploy history of a stack, and so carries no risk.
+
+    Such an effect saves or deletes a revision (a stored copy of the stack's service specs), or deletes an old version
+    of a secret or config that no stored revision uses.
+    """
     note: str = ""
     container: str = ""
     """ID of the container that this effect removes together with its anonymous volumes; empty if there is none."""
@@ -119,7 +126,7 @@ class PredictedEffect:
         if self.housekeeping:
             return RiskLevel.NONE
         if self.action is Action.REMOVE:
-            if self.kind == "task":  # an entry of the task history; its volumes are effects of their own
+            if self.kind == "task":  # an old task in the task history; its volumes are reported separately
                 return RiskLevel.NONE
             return RiskLevel.STOPS if self.recoverable else RiskLevel.LOSES
         if self.action is Action.STOP and self.kind == "service":
@@ -136,7 +143,7 @@ class PredictedEffect:
 
     @property
     def starts_task(self) -> bool:
-        """Whether this predicted effect of a docker command may start a new task."""
+        """Whether this effect may start a new Swarm task."""
         return self.kind == "task" and self.action in (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
     def as_missing(self) -> PredictedEffect:

@@ -49,7 +49,7 @@ async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True)
         return EquivalentRequest(edit.as_create(spec, networks), tuple(omitted))
     inspected = as_object(await cluster.inspect(key))
     ingress = {network.name for network in cluster.snapshot.networks.values() if network.ingress}
-    # On a swarm network the engine records an assigned address as if it had been requested.
+    # On a swarm network, inspect shows an automatically assigned address as if it were static, so skip those networks.
     local = {network.name for network in cluster.snapshot.networks.values() if addresses and not network.is_swarm}
     container = cluster.snapshot.containers.get(key.id)
     engine = await cluster.engine_at(container.node_id) if container and container.node_id else cluster.engine

@@ -1,6 +1,7 @@
-"""Compares an existing network or volume with the settings that a stack or service asks for.
+"""Compares an existing network or volume with the settings that a stack or service specifies for it.
 
-Docker reuses the existing one and silently ignores the requested settings, so dnet-tui reports the differences.
+If a network or volume with that name already exists, Docker reuses it and silently ignores the specified settings, so
+dnet-tui reports the differences.
 """
 
 from __future__ import annotations
@@ -47,7 +48,8 @@ def volume_differences(existing: Spec, wanted: Spec) -> list[str]:
     """Returns the differences between an inspected volume and a mount's ``VolumeOptions``."""
     labels = {key: value for key, value in as_object(wanted.get("Labels")).items() if key != STACK_LABEL}
     differences: list[str] = []
-    # A mount without a driver accepts any volume of that name; a stack's own volume is declared in full.
+    # A mount that names no driver accepts any volume of that name. For a volume that a stack declares, no driver means
+    # the local driver without options.
     if wanted.get("DriverConfig") or STACK_LABEL in as_object(wanted.get("Labels")):
         driver = nested(wanted, "DriverConfig", "Name") or "local"
         differences += _driver("driver", existing.get("Driver") or "local", driver)
@@ -64,7 +66,11 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Describes how an object's labels or options differ from the wanted ones, as in ``no label env``."""
+    """Yields a phrase, such as ``no label env``, for each label or option that differs between ``existing`` and
+    ``wanted``.
+
+    A key that is only in ``existing`` is reported only if it is in ``removable``.
+    """
     for key in sorted(wanted.keys() | removable):
         if key not in existing:
             yield f"no {noun} {key}"

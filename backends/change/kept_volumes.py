@@ -39,7 +39,7 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
     mounts = await _mounts(compiled, inspector)
     node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))
     volumes = dict(zip(node_ids, await asyncio.gather(*map(inspector.volumes, node_ids)), strict=True))
-    # Node names by volume and differences; ``None`` for nodes that cannot be read.
+    # Maps (volume name, differences) to node names. The differences are ``None`` for nodes that cannot be queried.
     groups: dict[tuple[str, str | None], set[str]] = {}
     for mount in mounts:
         for node_id in mount.node_ids:
@@ -99,7 +99,7 @@ def _service_mounts(spec: Spec, earlier: Sequence[Spec], inspector: Inspector) -
         if not _is_set(requested) and STACK_LABEL not in as_object(requested.get("Labels")):
             continue
         node_ids = [node.id for node in eligible_nodes(checked_service(spec, "").service, snapshot)]
-        # A volume that never had settings is not worth a connection to every node.
+        # If the volume never had a driver, options or labels, check only this node, to avoid connecting to all nodes.
         nodes_to_query = [id for id in node_ids if changed or _is_set(requested) or id == snapshot.node_id]
         yield _VolumeMount(name, requested, nodes_to_query, changed)
 

@@ -40,8 +40,8 @@ def parse_words(words: Sequence[str], env: CommandEnvironment | None = None) -> 
 
 
 def is_change(text: str) -> bool:
-    """Returns whether a command line starts with a docker subcommand that changes something, even if its flags are
-    invalid.
+    """Returns whether a command line starts with a docker subcommand that changes something, such as ``service rm``.
+    Its flags do not have to be valid.
     """
     return typed_command(first_command(text)) is not None
 

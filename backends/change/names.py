@@ -1,6 +1,7 @@
 """Finds Docker objects by name, ID or ID prefix, and validates the names of new objects. Does no I/O.
 
-If several nodes have a container named ``web``, the one on the node that dnet-tui is connected to wins.
+If several nodes have a container named ``web``, the name refers to the container on the node that dnet-tui is connected
+to.
 """
 
 from __future__ import annotations
@@ -19,9 +20,10 @@ from backends.state.wording import listing
 #: Minimum length of an ID prefix.
 MIN_ID_PREFIX = 4
 Findable = Service | Node | Network | Container | Secret | Config | Volume | Image
-#: Maximum name lengths: services and networks, then secrets and configs.
+#: Maximum name length for services and networks, and for secrets and configs.
 _MAX_NAME, _MAX_DATA_NAME = 63, 64
-# SwarmKit's rules; local networks have different ones. One letter per repetition avoids slow backtracking.
+# SwarmKit's naming rules; local networks have different rules. Each repetition in ``_NAME`` matches only one letter or
+# digit, to avoid slow backtracking.
 _NAME = re.compile(r"[a-zA-Z0-9](?:[-_]*[A-Za-z0-9])*\Z")
 _DATA = re.compile(r"[a-zA-Z0-9](?:[\w.-]*[a-zA-Z0-9])?\Z", re.ASCII)
 _Object = TypeVar("_Object", bound=Findable)
@@ -49,13 +51,17 @@ def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
 def _own_id(obj: Findable) -> str:
     """Returns the ID that the docker CLI shows for ``obj``.
 
-    For an image, this is the hash without ``sha256:``. ``Image.id`` would not do, because it starts with a node ID.
+    For an image, this is the hash without ``sha256:``. ``Image.id`` cannot be used, because dnet-tui prefixes it with
+    the ID of the image's node.
     """
     return obj.image_id.removeprefix("sha256:") if isinstance(obj, Image) else obj.id
 
 
 def matching(snapshot: Snapshot, kind: Kind, text: str) -> Sequence[Findable]:
-    """Returns all objects that a name can refer to; several if it is ambiguous."""
+    """Returns all Docker objects of type ``kind`` that the name, ID or ID prefix ``text`` can refer to.
+
+    More than one result means that ``text`` is ambiguous.
+    """
     if kind is Kind.NODE and text == "self":
         return [node for node in snapshot.nodes.values() if node.id == snapshot.node_id]
     matches: list[Findable] = _named(getattr(snapshot, f"{kind}s").values(), text)
@@ -144,8 +150,9 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
         ids = " or ".join(f"{item.id[:12]} ({_distinguishing_detail(item, snapshot)})" for item in several[:4])
         return error(f"{message}.", flag, f"use the ID: {ids}")
     if _belongs_to_link(snapshot, kind, text):
-        hint = "end the link in the dnet-tui that started it, or use the docker CLI"
-        return error(f"{kind} {text} belongs to a relay service, and is removed when the link ends.", flag, hint)
+        hint = "stop the relay from the dnet-tui session that started it, or use the docker CLI"
+        message = f"{kind} {text} belongs to a relay service (dnet-tui's temporary node access) and is removed with it."
+        return error(message, flag, hint)
     objects: Sequence[Findable] = tuple(getattr(snapshot, f"{kind}s").values())
     message, known = f"{kind} {text} not found", [item.name for item in objects]
     if kind is Kind.CONTAINER:
@@ -156,7 +163,11 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
 
 
 def _belongs_to_link(snapshot: Snapshot, kind: Kind, text: str) -> bool:
-    """Returns whether ``text`` names one of the objects of a relay service, which lists leave out."""
+    """Returns whether ``text`` names a service, network, config or container of dnet-tui's relay service.
+
+    The relay service is a temporary swarm service that dnet-tui starts to reach nodes without SSH. Its objects are
+    hidden from dnet-tui's lists, so a normal lookup does not find them.
+    """
     relays = snapshot.relays.values()
     if kind is Kind.SERVICE:
         return any(text == one.name or (len(text) >= MIN_ID_PREFIX and one.id.startswith(text)) for one in relays)

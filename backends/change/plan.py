@@ -34,20 +34,20 @@ class ConfirmationLevel(IntEnum):
     """How the user must confirm a docker command before dnet-tui runs it."""
 
     DO = 0
-    """No confirmation; for purely additive changes."""
+    """The command runs without confirmation. Used for changes that only add something."""
     ASK = 1
-    """A one-line prompt; for changes that stop or restart tasks."""
+    """The user answers a one-line prompt. Used for changes that stop or restart tasks."""
     CONFIRM = 2
-    """The full plan, with Cancel as the default; for changes that may lose data or quorum."""
+    """The user sees a full preview, with Cancel as the default. Used for changes that may lose data or quorum."""
     REFUSE = 3
-    """The change is refused because it is invalid or would break the swarm. If it is valid, the user can still force it
+    """The command is refused because it is invalid or would break the swarm. The user can still force a valid command
     by typing ``Plan.confirmation_text``.
     """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan(PlanSummary):
-    """A change as shown to the user: its summary and the API calls that will be sent."""
+    """The preview of a docker command that the user confirms: what it will do, and the API calls that will be sent."""
 
     request: Request
     command: str
@@ -56,9 +56,9 @@ class Plan(PlanSummary):
     warnings: tuple[str, ...] = ()
     """Warnings collected while the API calls were built, such as that a node is already a manager."""
     compiled: Compiled | None = None
-    """The API calls to send; ``None`` in a preview, which is built without querying the engine."""
+    """The API calls to send; ``None`` if the plan was built from cached data, without querying the engine."""
     undo: Undo = field(default_factory=Undo)
-    """How to revert the change; empty in a preview, which is built without querying the engine."""
+    """How to revert the change; empty if the plan was built from cached data, without querying the engine."""
 
     @property
     def lines(self) -> tuple[str, ...]:
@@ -92,7 +92,7 @@ class Plan(PlanSummary):
 
     @property
     def fatal(self) -> bool:
-        """True if the command would cost the swarm its quorum.
+        """True if the swarm would lose its quorum because of the command.
 
         The user must then type ``confirmation_text`` to run it anyway.
         """
@@ -107,7 +107,7 @@ class Plan(PlanSummary):
     def effects(self) -> tuple[PredictedEffect, ...]:
         """What the docker command is predicted to create, stop or remove.
 
-        Empty if the prediction, which needs to query the engine, has not been made.
+        Empty if the plan was built without querying the engine, since the prediction needs those queries.
         """
         return self.compiled.effects if self.compiled is not None else ()
 
@@ -240,7 +240,11 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """Returns ``undo`` adjusted for what cannot be brought back, such as a removed container or volume data."""
+    """Corrects a command's undo information for predicted effects that cannot be reverted.
+
+    For example, there is no undo if a container is removed, and a note is added if the data in anonymous volumes is
+    lost.
+    """
     if effects and all(effect.missing for effect in effects):
         return Undo()
     kinds = {effect.kind for effect in effects if effect.certain}
@@ -283,8 +287,8 @@ def check(
 ) -> tuple[Diagnostic, ...]:
     """Returns the errors, warnings and notes about a docker command, most severe first.
 
-    For a service update, pass the old and new specs as ``before`` and ``after``, so that existing problems are left
-    out.
+    For a service update, pass the old and new specs as ``before`` and ``after``, so that problems that the service
+    already had are not reported.
     """
     env = env or CommandEnvironment(environ={})
     context = CheckContext(env, routes, before, after)

@@ -74,10 +74,10 @@ class Undo:
     request: Request | None = None
     """The request that reverts the change; ``None`` if the change cannot be undone."""
     note: str = ""
-    """What the undo cannot restore, or why there is no undo, as a sentence fragment."""
+    """What the undo command cannot restore, or why there is no such command, as in ``none: the data is deleted``."""
 
 
-#: Undo notes for a removed object and for a node that left.
+#: Values of ``Undo.note`` for a removed object, and for a node that has left the swarm.
 UNDO_RECREATE = "none: it must be recreated, and gets a new ID"
 UNDO_REJOIN = "none: it must rejoin with a join token"
 
@@ -96,7 +96,7 @@ class PlanSummary:
     cautions: tuple[str, ...] = ()
     """Warnings, one sentence each."""
     facts: tuple[tuple[str, str], ...] = ()
-    """Additional rows as (label, text) pairs."""
+    """Additional (label, text) rows to show below the description, such as ``("undo", "docker service rm web")``."""
     values: tuple[ChangedValue, ...] = ()
     services: tuple[ServiceChange, ...] = ()
     """What happens to each service of a stack."""
@@ -117,10 +117,10 @@ class AtomicSequence(RequestSequence):
     done: str
     """The success message, without a trailing period."""
     pauses: int = 0
-    """Number of requests at the start of ``parts`` that make temporary changes, such as unpublishing a service's ports.
-    These requests run concurrently.
+    """How many of the first commands in ``parts`` make only temporary changes, such as unpublishing a service's ports.
+    These commands run concurrently.
 
-    The requests in ``last`` revert the temporary changes, whether or not the rest of the sequence succeeds.
+    The commands in ``last`` revert the temporary changes, whether or not the rest of the sequence succeeds.
     """
 
     @property

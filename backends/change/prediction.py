@@ -40,7 +40,7 @@ _WRITE_ACTIONS = {
     "volumes": ("create", "remove"),
     "build": ("prune",),
 }
-#: With more updates than this, listing all services and tasks is faster than querying each service.
+#: If a command updates more services than this, listing all services and tasks is faster than querying each.
 _MANY_UPDATES = 10
 
 
@@ -80,13 +80,17 @@ class _Predictor:
         self._services = {service.name: service for service in self._snapshot.services.values()}
         """Services by name, as changed by the API calls simulated so far."""
         self._written_nodes: set[str] = set()
-        """IDs of the nodes whose swarm object the plan may cause to be updated; the swarm then re-checks the tasks on
-        those nodes. Excludes updates caused by tasks joining or leaving a network.
+        """IDs of the nodes whose Swarm node object the command may update. After such an update, Swarm checks again
+        whether each task on the node may run there.
+
+        Node updates that happen because tasks join or leave a network are not included.
         """
         self._promoted: list[Node] = []
         self._images: ImageStore | None = None
         self._new_containers: dict[str, str] = {}
-        """Names of new containers, keyed by their ID placeholders."""
+        """Names of the containers that the command creates, keyed by the placeholder that later API calls use for the
+        ID.
+        """
 
     async def of_steps(self) -> list[list[PredictedEffect]]:
         """Predicts the direct effects of each API call, such as stopping a task. Returns one list per call."""
@@ -136,7 +140,11 @@ class _Predictor:
         return await self._with_volumes(effects, self._starting(effects))
 
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
-        """Returns ``effects`` plus the volumes that new tasks will create, and warnings about data on other nodes."""
+        """Returns ``effects`` plus the volume-related effects of starting new tasks for the services in ``starting``.
+
+        These are the volumes that the tasks will create, and warnings that a volume's existing data is on a different
+        node.
+        """
         for service in starting:
             effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
             effects = await with_missed_data(service, effects, self._snapshot, self._inspector)
@@ -238,9 +246,10 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """Flags this node's tasks as possibly affected if a container joins or leaves a swarm network.
+        """Records that a container on this node joins or leaves ``networks``.
 
-        Swarm may then re-check every task on the node, and reject some.
+        If any of them is a swarm network, Swarm may then re-check every task on the node and reject some, so the node
+        is added to ``_written_nodes``.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):
@@ -250,7 +259,7 @@ class _Predictor:
         snapshot = self._snapshot
         node = find_node(snapshot, name)
         if node is None:
-            return [PredictedEffect(Action.UNKNOWN, "node", name, note="the node is not listed")]
+            return [PredictedEffect(Action.UNKNOWN, "node", name, note="the node is not in the swarm's node list")]
         if act == "remove":
             return list(swarm.node_removed(node, snapshot))
         after = swarm.node_after(node, body)

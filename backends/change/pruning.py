@@ -74,7 +74,8 @@ class Prune(Request):
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
         """Returns the label keys that an object must have for ``prune --filter label!=...`` to remove it.
 
-        With the containerd image store, ``label!=env=prod`` also spares images that have no ``env`` label.
+        Normally there are none. The exception is the containerd image store, where ``label!=env=prod`` also keeps
+        images that have no ``env`` label at all.
         """
         return ()
 
@@ -183,7 +184,7 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
 
 
 def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
-    """Returns a prune command with the ``pruneFilters`` from docker's ``config.json`` added as flags.
+    """Returns a prune command with the ``pruneFilters`` from docker's ``config.json`` added as ``--filter`` flags.
 
     This lets the user see those filters before confirming.
     """
@@ -209,9 +210,10 @@ def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network
 
 
 async def fetch_inputs(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
-    """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune request, and validates all filters.
+    """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune command, and validates all filters.
 
-    The engine cannot validate them, because dnet-tui usually prunes by deleting objects one by one.
+    dnet-tui usually prunes by deleting objects one by one, so the engine never sees the filters and cannot validate
+    them.
     """
     request = with_default_filters(request, env.environ)
     request.validate(snapshot)

@@ -46,7 +46,7 @@ class Request:
     argument_fields: ClassVar[tuple[str, ...]] = ()
     """Names of the fields that store the positional arguments, in order."""
     subject: ClassVar[str] = ""
-    """Name of the field that stores the target object's name."""
+    """Name of the dataclass field that stores the name of the object that the command changes."""
     options: OptionSet = field(default_factory=OptionSet)
     node: str = ""
     """Name or ID of the node whose engine runs the command.
@@ -68,11 +68,14 @@ class Request:
 
     @property
     def is_docker(self) -> bool:
-        """False for dnet-tui's own commands."""
+        """True for a docker command; false for a command that only dnet-tui has, such as ``dnet-tui deploy``."""
         return not self.syntax.startswith(OWN_PROGRAM)
 
     def value(self, flag: str, default: Any = None) -> Any:
-        """Returns the parsed last value of a flag. Raises ``BadValue``."""
+        """Returns the value of ``flag``, parsed according to its type, or ``default`` if the flag was not given.
+
+        If the flag was given several times, the last value is used. Raises ``BadValue``.
+        """
         return self.flags[flag].type.parse(self.options.text(flag)) if flag in self.options else default
 
     def list_values(self, flag: str) -> list[str]:
@@ -144,7 +147,9 @@ class RequestSequence(Request):
 
     parts: tuple[Request, ...]
     last: tuple[Request, ...] = ()
-    """Commands that can only be planned after those in ``parts`` have been applied."""
+    """Commands that run at the end. Their API calls can only be built after the commands in ``parts`` have been
+    applied.
+    """
 
     @property
     def subjects(self) -> tuple[str, ...]:
@@ -166,7 +171,7 @@ def redacted_line(request: Request) -> str:
 
 
 def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
-    """Returns a request's docker command as an argument list."""
+    """Returns the docker command as an argument list. If ``secrets`` is false, secret values become ``***``."""
     host_option = ("-H", f"{SSH_PREFIX}{request.node}") if request.node else ()
     words = [*(("docker", *host_option) if request.is_docker else ()), *request.short_name().split()]
     entrypoint = request.options.text("entrypoint")
@@ -181,7 +186,7 @@ def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]
     flag_like = arguments[:1] if not request.interspersed else arguments
     if any(len(argument) > 1 and argument.startswith("-") for argument in flag_like):
         words.append("--")
-    if not secrets:  # the image is between an entrypoint and its arguments
+    if not secrets:  # what is secret depends on the program, so pass the image and the entrypoint as context
         arguments = (
             *redacted_arguments(arguments[:1]),
             *redacted_arguments(arguments[1:], (*arguments[:1], *entrypoint.split())),

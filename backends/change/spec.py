@@ -1,11 +1,11 @@
-"""Helpers for reading and editing specs, in the engine's JSON format, in place."""
+"""Helpers for reading and editing Docker specs, such as a service spec, as dicts in the Engine API's JSON format."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import Any
 
-#: A spec as the engine's JSON. Edited in place inside this package, and only exposed when complete.
+#: A spec in the Engine API's JSON format. This package edits specs in place, and returns them only when complete.
 Spec = dict[str, Any]
 
 

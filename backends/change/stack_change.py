@@ -1,4 +1,4 @@
-"""Defines ``StackChange``: the part of a plan that concerns a stack as a whole, such as its next revision."""
+"""Defines ``StackChange``, the stack-wide data of a deploy or rollback, and types for notes on its Compose files."""
 
 from __future__ import annotations
 
@@ -12,22 +12,28 @@ from backends.change.cli.flag_error import FilePosition
 _FREE_TEXT = frozenset({"Env", "Command", "Args", "Test", "Labels", "Options"})
 
 DependsOn = Mapping[str, Mapping[str, str]]
-"""For each service, the Compose condition for each of its dependencies. Names are those in the swarm."""
+"""Maps each service to ``{dependency: condition}``, from Compose's ``depends_on``.
+
+Services have their swarm names, as in ``{"shop_web": {"shop_db": "service_healthy"}}``.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class FileNote:
-    """A key of a Compose file that is translated, or that has no effect in Swarm."""
+    """A message for the user about a key in a Compose file that was converted to its Swarm equivalent, or that has no
+    effect in Swarm.
+    """
 
     key: str
-    """The key with its service or other owner: ``web: mem_limit``."""
+    """The key, prefixed with the service, network or other object that it belongs to: ``web: mem_limit``."""
     message: str
     """What happens to the key, as a sentence fragment: ``becomes deploy.resources.limits.memory``."""
     file: FilePosition | None = None
     translated: bool = False
-    """False if the key has no effect."""
+    """True if the key was converted to its Swarm equivalent; false if it has no effect."""
     serious: bool = False
-    """True if the difference from ``docker compose`` is dangerous, and must be shown as a warning."""
+    """True if Swarm behaves differently from ``docker compose`` in a dangerous way, so the note is shown as a warning.
+    """
 
     @property
     def text(self) -> str:
@@ -47,38 +53,51 @@ class Variable:
 
 @dataclass(frozen=True, slots=True)
 class StackChange:
-    """What a command on a stack needs besides its API requests. The command runs under the stack's lock."""
+    """The data that a command such as ``stack deploy`` needs about the whole stack, in addition to its API requests.
+
+    Most fields concern the stack's revisions: numbered copies of its service specs that dnet-tui saves for rollbacks.
+    The stack is locked while the command runs.
+    """
 
     name: str
     newest: str = ""
-    """ID of the stack's newest revision when the plan was made."""
+    """ID of the stack's newest saved revision at the time when the command was previewed."""
     number: int = 0
-    """Number of the revision that the command records; 0 if it records none."""
+    """Number of the new stack revision that the command saves; 0 if it saves none."""
     baseline: bytes = field(default=b"", repr=False)
-    """The state before the command, if no revision has it. It is recorded first, as revision ``number - 1``."""
+    """The stack's encoded service specs from before the command, if no saved revision matches them; otherwise empty.
+
+    They are saved as revision ``number - 1`` before the command runs, so that it can be undone.
+    """
     undo: int = 0
-    """The revision that restores the state before the command; 0 if there is none."""
+    """Number of the stack revision to roll back to in order to undo the command; 0 if there is none."""
     last_good: int = 0
-    """The newest revision, up to the baseline, that is not known to be broken; 0 if there is none."""
+    """Number of the newest stack revision from before the command that is not known to be broken; 0 if there is none.
+    """
     action: str = ""
-    """What the revision says about its cause: ``deploy``, ``rollback to 3``."""
+    """The reason stored with the new stack revision, such as ``deploy`` or ``rollback to 3``."""
     depends_on: DependsOn = field(default_factory=dict)
     declared: Mapping[str, str] = field(default_factory=dict)
-    """See ``RevisionData.declared``."""
+    """The names of the secrets and configs that the Compose file specifies for its services.
+
+    They differ from the names in use after a secret or config was rotated manually. See ``RevisionData.declared``.
+    """
     facts: tuple[tuple[str, str], ...] = ()
-    """Rows for the plan, as (label, text) pairs."""
+    """Additional (label, text) rows to show in the command's preview."""
     cautions: tuple[str, ...] = ()
     notes: tuple[FileNote, ...] = ()
     variables: tuple[Variable, ...] = ()
     locate: Callable[..., FilePosition | None] = field(default=lambda *_: None, compare=False, repr=False)
-    """Finds a key of a service in the Compose files: ``locate("shop_web", "image")``."""
+    """Returns the file and line where a service's key is set in the Compose files: ``locate("shop_web", "image")``."""
     mask: Callable[[str], str] = field(default=str, compare=False, repr=False)
     """Replaces the values of the project's secret variables in a text with ``***``."""
 
     def masked(self, value: Any, path: tuple[str, ...] = ()) -> Any:
-        """Applies ``mask`` to the free text in the part of a service spec at ``path``.
+        """Returns ``value``, the part of a service spec at ``path``, with the values of secret variables replaced by
+        ``***``.
 
-        Names and images are left alone, because a weak password may be a word such as ``postgres``.
+        Only free-text fields, such as ``Env``, ``Args`` and ``Labels``, are masked. Names and images are not: if a
+        password is a common word such as ``postgres``, the image of that name would be hidden too.
         """
         if isinstance(value, dict):
             return {key: self.masked(member, (*path, key)) for key, member in value.items()}

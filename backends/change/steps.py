@@ -66,11 +66,11 @@ class ApiCall:
     path: str
     body: Json = None
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """HTTP headers with registry credentials; never displayed."""
+    """HTTP headers. They may contain registry credentials, so they are never displayed."""
     missing_ok: bool = False
     """True if removing a nonexistent object counts as success, as with ``--force`` and in a cleanup."""
     id_placeholder: str = ""
-    """Placeholder for the created object's ID in the paths and bodies of later steps."""
+    """If this call creates an object, the placeholder that later calls use for its ID in their paths and bodies."""
     timeout: float | None = None
     """Timeout in seconds, if longer than the default."""
     id_file: str = ""
@@ -139,7 +139,10 @@ class SpecChange:
     manual_changes: frozenset[tuple[str, ...]] = frozenset()
     """Paths of the values in ``before`` that were changed since the stack's last deploy."""
     previous: Json = field(default=None, compare=False, repr=False)
-    """The spec that preceded ``before``. A rollback restores it regardless of the request body."""
+    """The service's ``PreviousSpec``, which is one version older than ``before``.
+
+    A rollback restores this spec, regardless of the request body.
+    """
 
     @property
     def base_path(self) -> str:
@@ -171,16 +174,20 @@ class Compiled:
     warnings: tuple[str, ...] = ()
     """Warnings about the command, including those that the docker CLI would not print."""
     targets: tuple[SpecChange, ...] = ()
-    """The spec change of each update request, in order."""
+    """The old and new spec of each object that the command updates, in the order of the requests."""
     unchanged: tuple[str, ...] = ()
-    """IDs of services that need no update but must still converge."""
+    """IDs of the services that need no update. The command still waits until their tasks are running."""
     ignored: tuple[str, ...] = ()
-    """Labels, such as ``network shop_back``, of existing objects that differ from the compose file but that a stack
-    deploy does not update.
+    """Existing networks and volumes whose requested settings Docker will ignore, because it does not update existing
+    objects. Each entry has the form ``network shop_back``.
     """
     stack: StackChange | None = None
     housekeeping: tuple[ApiCall, ...] = ()
-    """The requests that record a stack's revisions and remove old ones. A revision's data is added when it is sent."""
+    """The requests that maintain a stack's deploy history: they save new revisions as swarm configs, and remove old
+    ones.
+
+    The content of a revision is only filled in when its request is sent.
+    """
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
         """Returns the old and new spec of the object that the API request ``write`` updates.
@@ -191,7 +198,7 @@ class Compiled:
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The before and after specs of each object that this command really changes."""
+        """The old and new spec of each updated object, omitting updates that leave the spec as it was."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
@@ -247,7 +254,7 @@ class Recorder:
 
     @property
     def engine(self) -> Lookup:
-        """The engine itself, for lookups that the docker CLI would not make."""
+        """The engine client, for lookups that should not be recorded because the docker CLI would not make them."""
         return self._lookup
 
     @property
@@ -264,7 +271,7 @@ class Recorder:
         return response
 
     async def list(self, path: str) -> list[Any]:
-        """Like ``fetch``, for an API path that returns a JSON list."""
+        """Sends a GET request, records it, and returns the response's JSON list. Raises ``BackendError``."""
         response = await self.fetch(path)
         if not isinstance(response, list | None):
             raise _unexpected_response(path, response)

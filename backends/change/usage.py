@@ -10,7 +10,7 @@ from backends.change.cli.words import words_from_argv
 from backends.change.line import typed_command
 from backends.change.verbs import AnyVerb
 
-#: API version that every engine in use supports (20.10).
+#: The API version of Docker 20.10. The help mentions a flag's API version only if the flag needs a newer one.
 _COMMON = "1.41"
 
 

@@ -46,43 +46,54 @@ class Verb(Generic[R]):
 
     request: type[R]
     compile: Callable[[R, Recorder, CommandEnvironment], Awaitable[None]]
-    """Records exactly the calls that the docker CLI would make. Raises ``BadCommand`` and ``backends.errors``."""
+    """Builds exactly the API calls that the docker CLI would make, and adds them to the ``Recorder``. Raises
+    ``BadCommand`` or ``BackendError``.
+    """
     plan: Callable[[R, Snapshot, Compiled | None], PlanSummary]
-    """Returns a summary of what the command would do. The ``Compiled`` argument is ``None`` in a preview, before the
-    API calls are built.
+    """Returns a summary of what the command would do. The ``Compiled`` argument holds the command's API calls, or is
+    ``None`` if they have not been built yet.
     """
     sources: tuple[Source, ...] = ()
-    """The ``Source`` of each argument, for completion and for binding names to IDs. The last entry applies to all
-    further arguments.
+    """What each positional argument names, such as a service or an image. Used for tab completion and to resolve names
+    to IDs.
+
+    The last entry applies to all further arguments.
     """
     accepts_candidate: Callable[[str, tuple[str, ...], Snapshot], bool] = lambda *_: True
     """Filters completion candidates, given the preceding arguments. For example, ``node promote`` only offers workers.
     """
     check: Callable[[R, Snapshot, CheckContext], Iterable[Diagnostic]] = lambda *_: ()
-    """Yields the request's diagnostics."""
+    """Yields the errors, warnings and notes about the command."""
     undo: Callable[[R, Compiled, Snapshot], Undo] = lambda *_: Undo()
-    """Builds the request that reverts the change, from the values fetched during compilation."""
+    """Builds the command that reverts the change, from the old values that were fetched while its API calls were built.
+    """
     needs: frozenset[Kind] = frozenset()
-    """Object kinds to reload before planning, in addition to the kinds of the arguments.
+    """The types of Docker objects to fetch again before the command is previewed, in addition to the types that its
+    arguments name.
 
-    If the command targets a service, only that service's tasks are reloaded.
+    If the command targets a service, only that service's tasks are fetched.
     """
     load: Callable[[R, CommandEnvironment], Awaitable[R]] | None = None
-    """Completes the request from local files, before anything is fetched from the engine. Raises ``BadCommand``."""
+    """Returns the command with the local files that it needs, such as Compose files, loaded into it. Runs before
+    anything is fetched from the engine. Raises ``BadCommand``.
+    """
     preflight: Callable[[Compiled, Inspector], Awaitable[Compiled]] | None = None
-    """Checks the API calls against the nodes, and adds warnings. Raises ``BadCommand`` and ``backends.errors``."""
+    """Checks whether the nodes can run what the API calls ask for, and returns the calls with warnings added. Raises
+    ``BadCommand`` or ``BackendError``.
+    """
     fetch_inputs: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
-    """Fetches data that the plan needs beyond the command line and the listings. Raises ``BadCommand`` and
-    ``backends.errors``.
+    """Fetches any data that the command's preview needs in addition to the cached lists of Docker objects. Returns the
+    updated command and snapshot. Raises ``BadCommand`` or ``BackendError``.
     """
     steps: Callable[[R, Snapshot], tuple[ApiCall, ...]] | None = None
-    """Builds the API calls to send instead of the docker CLI's, if those would not do exactly what the plan shows the
-    user.
+    """Builds API calls to send instead of the docker CLI's, for commands where the CLI's calls could do more than the
+    preview shows. For example, a prune deletes the previewed objects one by one.
     """
     is_watched: Callable[[R], bool] = lambda _: False
-    """Returns whether the swarm applies the change asynchronously, so that it must be watched."""
+    """Returns whether Swarm applies the change asynchronously, so that dnet-tui must wait for it to finish."""
     after: Callable[[R, Snapshot], Snapshot] = lambda _, snapshot: snapshot
-    """Returns the snapshot as it will be after the change, for planning other changes of the same batch."""
+    """Returns the cluster snapshot as it will be after this command, for previewing later commands in the same batch.
+    """
     done: str | Callable[[R, Compiled], str] = "done"
     """The text that follows the object's name in the success message, such as ``removed``, or a function that returns
     this text.
@@ -90,8 +101,8 @@ class Verb(Generic[R]):
     fetch_output: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
     """Given the engine's responses, fetches the output that the CLI would print (tokens, keys), keyed by name."""
     on_success: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None
-    """Saves local state after the command succeeds, for planning later commands. For example, ``stack deploy`` saves
-    what it deployed.
+    """Saves local state that later commands need, after this command succeeds. For example, ``stack deploy`` saves what
+    it deployed.
     """
     describe_leftovers: Callable[[Sequence[Any], Lookup], Awaitable[str]] | None = None
     """Describes what is left behind if the command failed after some of its API requests succeeded. Receives the
@@ -103,17 +114,19 @@ class Verb(Generic[R]):
     The default inspects the object that the request creates, updates or removes.
     """
     is_local: Callable[[R, Snapshot], bool] = lambda *_: False
-    """Returns whether the request changes node-local objects, so that its effect depends on the node."""
+    """Returns whether the command changes objects that exist on only one node, such as a bridge network."""
     node: Callable[[R, Snapshot], str | None] | None = None
     """Returns the ID of the node with the target objects; ``None`` if unknown. Raises ``BadCommand`` if ambiguous."""
     needs_target_node_only: bool = False
-    """True if planning needs data from the target node only.
+    """True if previewing the command needs data only from the node that it runs on.
 
-    If false, and the change targets an engine other than the connected one, the networks and containers of all nodes
-    are queried.
+    If false, and the command runs on a node other than the one that dnet-tui is connected to, the networks and
+    containers of all nodes are fetched.
     """
     safer_alternative: Callable[[R], tuple[str, Request] | None] = lambda _: None
-    """Returns the name and request of a less disruptive alternative, such as ``pause`` instead of a drain."""
+    """Returns a less disruptive command and its label, or ``None``. For example, pausing a node is an alternative to
+    draining it.
+    """
     since: str = ""
     """API version that introduced the command."""
 

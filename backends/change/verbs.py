@@ -53,9 +53,9 @@ def verb_named(*words: str) -> AnyVerb | None:
 
 
 def verb_for(request: type[Request]) -> AnyVerb:
-    """Returns the definition of a docker subcommand, given its parsed form, such as ``ServiceCreate``.
+    """Returns the definition of the docker subcommand for a ``Request`` subclass, such as ``ServiceCreate``.
 
-    It is looked up in the ``verbs.py`` of the package that contains the class.
+    The definition is looked up in the ``verbs.py`` of the package that contains the class.
     """
     return _declared(request.__module__.rpartition(".")[0])[request]
 

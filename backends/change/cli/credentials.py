@@ -20,7 +20,7 @@ from backends.quoting import command_line
 
 #: Docker Hub's key in ``auths``.
 _HUB = "https://index.docker.io/v1/"
-#: Sent where there are no credentials: base64 of ``{}``.
+#: The ``X-Registry-Auth`` value for a registry without credentials: base64 of ``{}``.
 ANONYMOUS = "e30="
 #: What a helper prints when it has no credentials for a registry (docker/docker-credential-helpers).
 _NOT_FOUND = "credentials not found"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from backends.change.cli.flag_error import refuse
 
-#: Registry credentials for an image reference as the value of ``X-Registry-Auth``.
+#: A function that returns the ``X-Registry-Auth`` header value (registry credentials) for an image reference.
 Credentials = Callable[[str], str]
 
 #: Read limit for files and standard input: no command accepts this much, and a device may never reach EOF.

@@ -21,19 +21,19 @@ class FilePosition:
     """1-based line number."""
     column: int = 0
     text: tuple[str, ...] = field(default=(), repr=False)
-    """The lines of the file."""
+    """All lines of the file."""
 
     def __str__(self) -> str:
         return f"{os.path.basename(self.path) if self.path != '-' else 'the input'}, line {self.line}"
 
 
 class Miss(Enum):
-    """How the search for a named object has failed."""
+    """Why looking up a Docker object by name failed."""
 
     UNKNOWN = auto()
-    """The nodes that were searched do not have it, or do not prove that it is the only one."""
+    """The object was not found, or the name may be ambiguous because some nodes could not be searched."""
     MISTYPED = auto()
-    """The same, and the error suggests a similar name."""
+    """The object was not found, but an object with a similar name exists, so the name may be a typo."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +51,7 @@ class FlagError:
     suggestion: str = ""
     """The suggested fix, as a sentence fragment: ``such as 10s, 1m30s or 2h``."""
     file: FilePosition | None = None
-    """Position in a file that the command refers to."""
+    """Where the error is in a file that the command reads, such as a Compose file."""
     miss: Miss | None = None
     """Set if the error is that a named object was not found."""
 
@@ -107,5 +107,5 @@ def did_you_mean(name: str, candidates: Iterable[str]) -> str:
 
 
 def closest(name: str, candidates: Iterable[str]) -> str:
-    """Returns the candidate of which ``name`` may be a misspelling; empty if there is none."""
+    """Returns the candidate that is most similar to the possibly misspelled ``name``; empty if none is close."""
     return next(iter(get_close_matches(name, candidates, n=1, cutoff=0.6)), "")

@@ -39,7 +39,7 @@ class Source(StrEnum):
     ADDRESS = "address"
     """Addresses and interfaces of the engine's host."""
     SUBNET = "subnet"
-    """The next free subnets."""
+    """Subnets that are not in use yet."""
     FILE = "file"
     ENVIRONMENT = "environment"
     """Variable names in this process's environment."""
@@ -84,22 +84,26 @@ class Flag:
     help: str
     section: Section
     part: Any = None
-    """The ``service.parts.SpecPart`` that maps the flag's value to and from the object's spec."""
+    """The ``service.parts.SpecPart`` that writes the flag's value into a service spec and reads it back."""
     short: str = ""
     repeatable: bool = False
     """If true, each use adds a value; otherwise the last one wins."""
     default: str = ""
-    """The default, for display only; it is never sent. An explanation may follow after a comma."""
+    """The default value as shown in help and forms; it is never sent to the engine. The text may continue with a comma
+    and an explanation.
+    """
     since: str = ""
     """Minimum API version, as enforced by the CLI; empty means any supported version (1.24)."""
     real_since: str = ""
     """Minimum API version of a flag that the CLI does not check; an older engine silently ignores the flag."""
     source: Source = Source.NONE
     suffixes: tuple[str, ...] = ()
-    """File name suffixes to which ``Source.FILE`` limits its suggestions. Any path can still be typed."""
+    """For a flag that takes a file, the file name suffixes that tab completion offers. Any other path can still be
+    typed.
+    """
     choices: tuple[str, ...] = ()
     secret: bool = False
-    """True if the value must never be written anywhere, such as a join token."""
+    """True if the value is a secret, such as a join token, that must never be logged or saved."""
 
     def __post_init__(self) -> None:
         if self.choices and not self.source:

@@ -30,7 +30,7 @@ _SIZES = {"k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50}
 
 
 def quoted(text: str) -> str:
-    """Quotes text like Go's ``%q``, for the CLI's messages."""
+    """Quotes text like Go's ``%q``, so that error messages match those of the docker CLI."""
     escaped = text.replace("\\", "\\\\").replace('"', '\\"')
     return f'"{escape_unprintable(escaped)}"'
 

@@ -46,7 +46,9 @@ def read_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool = 
 
 
 def read_partial_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool) -> Parsed:
-    """Like ``read_flags`` for a line that is still being typed: invalid flags are skipped."""
+    """Splits a command line that is still being typed into flags and positional arguments. Unlike ``read_flags``, it
+    skips invalid flags.
+    """
     return _FlagReader(words, table, interspersed, partial=True).read()
 
 

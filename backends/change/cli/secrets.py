@@ -20,7 +20,8 @@ def has_no_redactions(line: str) -> bool:
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
     """Returns ``value``, part of a docker command line, with secrets replaced by ``***``.
 
-    ``entrypoint`` matters because ``-pabc`` is a password for ``mysql``, but not for every program.
+    ``entrypoint`` is the program that receives the container's arguments. It is needed because ``-pabc`` is a password
+    for ``mysql``, but not for every program.
     """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""

@@ -22,7 +22,8 @@ _DOMAIN = re.compile(
 
 _BRACKETED = re.compile(r"\[(?P<host>[0-9a-fA-F:.]+)\]:(?P<port>[0-9]*)")
 _PLAIN = re.compile(r"(?P<host>[^\s:/\[\]%@?#]*)(?::(?P<port>[0-9]*))?")
-#: Several colons and no brackets: the whole text is the host, provided that its end could be a port.
+#: An address with several colons and no brackets, such as ``::1``. All of it is the host, but only digits may follow
+#: the last colon.
 _COLONS = re.compile(r"(?P<host>[^\s/\[\]%@?#]*:[^\s/\[\]%@?#]*:[0-9]*)(?P<port>)")
 #: Resources of ``--ulimit`` (docker/go-units ``ulimitNameMapping``).
 ULIMIT_NAMES = (

@@ -33,7 +33,7 @@ _PROMPT = (
 #: The beginning of a docker command, or of one of dnet-tui's own.
 _DOCKER = r"(?:sudo|dnet-tui|(?:/[\w./-]+/)?docker)(?![\w./:=-])"
 _PROMPTED = re.compile(rf"{_PROMPT}[^\S\r\n]*+(?={_DOCKER})")
-#: A prompt that includes a name: whatever follows it is a command.
+#: A prompt such as ``user@host:~$`` or ``[ops@mgr ~]$``. It is unmistakable, so whatever follows it is a command.
 _NAMED_PROMPT = re.compile(
     r"\s*(?:\([\w.-]+\)\s*)?(?:\[[^\[\]\r\n]+\]|[\w.+-]+@[\w.-]+[: ]\S*?) ?[$#%❯](?:[^\S\r\n]+|$)"
 )
@@ -49,7 +49,7 @@ _OUTPUT = re.compile(
     r"|rollback: .*)\s*"
 )
 _CONTINUED = re.compile(rf"\\{_BREAK}(?:>[ \t]+)?")
-#: Blanks after the backslash would end the line in a shell, which is never the intent.
+#: A backslash with trailing blanks. A shell would end the command there, but the user meant to continue the line.
 _NEARLY_CONTINUED = re.compile(rf"\\[^\S\r\n]+{_BREAK}(?:>[ \t]+)?")
 _OPERATORS = "|&;<>()"
 #: Separators between two docker commands; each command is sent once the previous one is accepted.
@@ -69,7 +69,7 @@ _SPECIAL = re.compile(r"[^\S \t\r\n]+")
 _NEXT_WORD = re.compile(r"\s*(?:[-–—−‐‑‒―]|[\w.-]+=|$)")
 #: Quotes of word processors and web pages, with the characters that close them.
 _TYPOGRAPHIC = {"“": "”“", "”": "”", "„": "“”", "‘": "’‘", "‚": "‘’", "’": "’"}
-#: The start of a value that is not plain text.
+#: An ``=`` followed by ``~`` or a typographic quote, which need special handling.
 _SPECIAL_VALUE = re.compile(f"=[~{''.join(_TYPOGRAPHIC)}]")
 _ESCAPE = re.compile(
     r"\\(?:([abeEfnrtv\\'\"?])|([0-7]{1,3})|x([0-9a-fA-F]{1,2})|u([0-9a-fA-F]{1,4})|U([0-9a-fA-F]{1,8})|c(.))",
@@ -181,7 +181,9 @@ class _Splitter:
         self._continuations: list[tuple[int, int]] = []
         """The (start, end) offsets of each backslash line continuation."""
         self._prompted = False
-        """Whether a command was preceded by a shell prompt, in which case the lines below it are output."""
+        """Whether a shell prompt was seen before a command. If so, the text is a pasted terminal session, and the lines
+        below a command are its output.
+        """
 
     def split(self) -> None:
         """Splits the text into commands. Raises ``BadCommand``."""
@@ -437,7 +439,7 @@ class _Splitter:
             commented = text.startswith("#", start) and not self._prompted
             if not commented:
                 self._skip_prompt()
-            # Docker indents the commands that it recommends (``swarm init``).
+            # An indented command in docker's output, such as the join command from ``swarm init``, must not be run.
             recommended = in_output and text[start - 1] in " \t"
             if self._at > start or (_COMMAND.match(text, start) and not recommended):
                 return
@@ -468,7 +470,7 @@ def _user() -> str:
     return pwd.getpwuid(os.getuid()).pw_name
 
 
-#: Lower-case ``pwd`` is PowerShell's.
+#: The shell variables that are expanded. Lower-case ``$pwd`` is the PowerShell spelling.
 _VARIABLES: Mapping[str, Callable[[], str]] = {
     **dict.fromkeys(("PWD", "pwd"), _current_folder),
     "HOME": folders.home,

@@ -1,4 +1,4 @@
-"""The keys of a stack file that only newer docker CLIs and engines understand."""
+"""Checks whether the installed docker CLI and the engine support the newer keys of a ``docker stack deploy`` file."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from backends.change.stack.relay import docker_cli
 
 @dataclass(frozen=True, slots=True)
 class StackFeature:
-    """The first versions that support a key."""
+    """The minimum docker CLI, Engine API and file format versions for a key in a ``docker stack deploy`` file."""
 
     cli: str
     api: str = ""
     file_format: int = 9
-    """The minor version of file format 3.x."""
+    """The minor version of the Compose file format: 12 means ``version: "3.12"``."""
 
 
 JOBS = StackFeature("23.0")
@@ -29,7 +29,11 @@ IMAGE_MOUNT = StackFeature("28.0", "1.48")
 
 
 class StackFormat:
-    """Chooses the oldest file format that has the features in use, among those that the installed CLI knows."""
+    """Chooses the ``version:`` of a generated ``docker stack deploy`` file.
+
+    It starts at 3.9, and is raised only when the file uses a newer feature that the installed docker CLI and the engine
+    support.
+    """
 
     def __init__(self, env: CommandEnvironment) -> None:
         self._env = env
@@ -40,7 +44,11 @@ class StackFormat:
         return f"3.{self._minor}"
 
     def require(self, feature: StackFeature) -> str:
-        """Enables ``feature``. If that is impossible, returns what it needs: ``docker CLI 25.0``."""
+        """Raises the file format version as far as ``feature`` needs, and returns an empty string.
+
+        If the docker CLI or the engine is too old for the feature, returns the version needed instead, such as ``docker
+        CLI 25.0``.
+        """
         if requires_newer_api(feature.api, self._env.api_version):
             return f"Engine API {feature.api}"
         if requires_newer_api(feature.cli, self._cli_version):
@@ -50,7 +58,9 @@ class StackFormat:
 
     @cached_property
     def _cli_version(self) -> str:
-        """The version of the docker CLI; that of the oldest supported one if it cannot be determined."""
+        """The version of the installed docker CLI. Falls back to 20.10, the oldest supported version, if it cannot be
+        determined.
+        """
         try:
             command = [docker_cli(self._env), "--version"]
             output = subprocess.run(command, capture_output=True, env=self._env.environ, timeout=10, check=False).stdout

@@ -1,4 +1,4 @@
-"""Reads the ``depends_on`` keys of a Compose project, which order the deploy."""
+"""Reads the ``depends_on`` keys of a Compose project, which determine the order in which services are deployed."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from backends.change.stack.order import HEALTHY
 
 
 def read_dependencies(services: Sequence[ModelSection]) -> dict[str, dict[str, str]]:
-    """Returns the condition for each dependency of each service, by their keys in the file.
+    """Returns each service's ``depends_on`` as ``{service: {dependency: condition}}``, with the service names from the
+    Compose file.
 
-    The loader has removed cycles and dependencies on absent services.
+    Cycles and dependencies on missing services were already removed when the project was loaded.
     """
     checks = {service.key: as_object(service.values.get("healthcheck")) for service in services}
     graph: dict[str, dict[str, str]] = {}
@@ -28,7 +29,9 @@ def read_dependencies(services: Sequence[ModelSection]) -> dict[str, dict[str, s
                 entry.fail("condition", problem, "enable the healthcheck, or use condition: service_started")
             edges[name] = condition
         if edges and service.is_written("depends_on"):
-            service.note("depends_on", "orders the deploy, but not later restarts", translated=True)
+            service.note(
+                "depends_on", "sets the start order for the deploy, but not for later restarts", translated=True
+            )
     return graph
 
 

@@ -1,11 +1,14 @@
-"""Builds the ``deploy`` section of a service, including the Compose keys that have an equivalent in it."""
+"""Builds a service's ``deploy`` section for ``docker stack deploy``.
+
+Compose keys such as ``mem_limit`` and ``restart`` are converted to their equivalents under ``deploy``.
+"""
 
 from __future__ import annotations
 
 from backends.change.compose.section import ModelSection
 from backends.change.spec import Spec, ensure_dict
 
-#: How often a job is retried if its file asks for restarts without a limit. The deploy waits for the job.
+#: How many times a job is retried if the Compose file sets no limit. The deploy waits for the job, so it needs a limit.
 JOB_ATTEMPTS = 3
 _DEFAULT_CPU_PERIOD = 100_000
 _RESOURCES = {
@@ -19,7 +22,11 @@ _ROLLOUTS = ("update_config", "rollback_config")
 
 
 def deploy_section(service: ModelSection, awaited: bool) -> Spec:
-    """Returns the ``deploy`` section of a service. ``awaited``: others wait for it to complete."""
+    """Returns the ``deploy`` section of a service.
+
+    ``awaited`` is true if another service depends on this service with ``service_completed_successfully``. The service
+    then becomes a Swarm job.
+    """
     section = service.child("deploy")
     deploy = section.take("mode", "endpoint_mode", "replicas", "labels")
     for key in _ROLLOUTS:
@@ -55,9 +62,9 @@ def _resources(service: ModelSection, section: ModelSection) -> Spec:
         if key == "cpu_quota":
             value = round(int(value) / int(service.pop("cpu_period", _DEFAULT_CPU_PERIOD)), 9)
         if name in resources.get(kind, ()):
-            service.note(key, f"has no effect; resources.{kind}.{name} wins")
+            service.note(key, f"has no effect; resources.{kind}.{name} overrides it")
         elif float(value) <= 0:
-            service.note(key, "has no effect; no limit is the default")
+            service.note(key, "has no effect; the default is already unlimited")
         else:
             ensure_dict(resources, kind)[name] = value
             service.note(key, f"becomes deploy.resources.{kind}.{name}", translated=True)
@@ -69,7 +76,7 @@ def _resources(service: ModelSection, section: ModelSection) -> Spec:
 def _scale(service: ModelSection, section: ModelSection, deploy: Spec) -> None:
     scale, is_global = service.pop("scale"), str(deploy.get("mode")).startswith("global")
     if scale is not None and (is_global or section.is_written("replicas")):
-        service.note("scale", f"has no effect; deploy.{'mode' if is_global else 'replicas'} wins")
+        service.note("scale", f"has no effect; deploy.{'mode' if is_global else 'replicas'} overrides it")
     elif scale is not None:
         deploy["replicas"] = scale
         service.note("scale", "becomes deploy.replicas", translated=True)
@@ -82,7 +89,7 @@ def _restart(service: ModelSection, deploy: Spec, awaited: bool) -> None:
     if restart is None:
         return
     if "restart_policy" in deploy:
-        service.note("restart", "has no effect; deploy.restart_policy wins")
+        service.note("restart", "has no effect; deploy.restart_policy overrides it")
         return
     name, _, attempts = str(restart).partition(":")
     conditions = {"no": "none", "false": "none", "always": "any", "unless-stopped": "any", "on-failure": "on-failure"}
@@ -101,8 +108,8 @@ def _make_job(service: ModelSection, deploy: Spec) -> None:
     if deploy["mode"] == "replicated-job":
         deploy.setdefault("replicas", 1)
     if deploy["mode"] != mode:
-        service.note("", f"becomes a {deploy['mode']}: others wait for it to complete", translated=True)
+        service.note("", f"becomes a {deploy['mode']}: other services wait for it to complete", translated=True)
     policy = deploy.setdefault("restart_policy", {"condition": "none"})
     if policy.get("condition") != "none" and not policy.get("max_attempts"):
         policy |= {"condition": "on-failure", "max_attempts": JOB_ATTEMPTS}
-        service.note("", f"is retried at most {JOB_ATTEMPTS} times; see max_attempts", translated=True)
+        service.note("", f"is retried at most {JOB_ATTEMPTS} times; set max_attempts to change this", translated=True)

@@ -19,7 +19,7 @@ _OVERRIDES = tuple(f"{stem}.override.{ending}" for stem in ("compose", "docker-c
 def find_files(env: CommandEnvironment) -> tuple[str, ...]:
     """Returns the absolute paths of the files that ``docker compose`` would use without ``-f``; empty if none."""
     values = env.environ
-    with suppress(BadCommand, OSError):  # loading the project reports it
+    with suppress(BadCommand, OSError):  # the error is reported later, when the project is loaded
         values = estimated_values(_env_files((), [env.absolute(".")], env), values)
     try:
         return _default_files(values, env)
@@ -30,12 +30,17 @@ def find_files(env: CommandEnvironment) -> tuple[str, ...]:
 def choose_files(
     files: Sequence[str], env_files: Sequence[str], env: CommandEnvironment
 ) -> tuple[tuple[str, ...], str, tuple[EnvFile, ...]]:
-    """Returns the Compose files, the project directory and the env files, of which later ones win."""
+    """Returns (Compose file paths, project directory, env files) for a project.
+
+    If ``files`` or ``env_files`` is empty, the defaults of ``docker compose`` are used. Later env files override
+    earlier ones.
+    """
     here = env.absolute(".")
     paths = tuple(_absolute(path, env) for path in files)
     is_discovered = not paths
     if paths and not env_files and "COMPOSE_FILE" not in env.environ:
-        # A form passes on what was found. The .env that chose these files still applies.
+        # The deploy form passes automatically found files as if the user had named them. If COMPOSE_FILE in ./.env
+        # selected these files, that .env must still be loaded.
         with suppress(BadCommand):
             values = estimated_values(_env_files((), [here], env), env.environ)
             is_discovered = "COMPOSE_FILE" in values and _default_files(values, env) == paths
@@ -43,8 +48,10 @@ def choose_files(
     paths = paths or _default_files(estimated_values(nearby, env.environ), env)
     if not paths:
         others = sorted(path.name for path in Path(here).glob("*.y*ml"))
-        fix = f"name the file, as in -c {others[0] if others else 'stack.yml'}"
-        raise refuse(f"There is no compose.yaml or docker-compose.yml in {here} or above it", "compose-file", fix)
+        fix = f"specify the file, as in -c {others[0] if others else 'stack.yml'}"
+        raise refuse(
+            f"There is no compose.yaml or docker-compose.yml in {here} or its parent directories", "compose-file", fix
+        )
     folder = next((os.path.dirname(path) for path in paths if path != "-"), here)
     if is_discovered and (folder == here or env_files):
         return paths, folder, nearby
@@ -74,7 +81,10 @@ def _env_files(given: Sequence[str], places: Sequence[str], env: CommandEnvironm
 
 
 def is_env_file(path: str) -> bool:
-    """A folder named ``.env`` is usually a Python environment, and Compose ignores it."""
+    """Returns whether ``path`` exists and is not a directory.
+
+    A directory named ``.env`` is usually a Python virtual environment, and Compose ignores it.
+    """
     return os.path.exists(path) and not os.path.isdir(path)
 
 

@@ -1,4 +1,4 @@
-"""Loads a Compose project with ``docker compose config``, which contacts no engine."""
+"""Loads a Compose project by running ``docker compose config``, which does not contact the Docker engine."""
 
 from __future__ import annotations
 
@@ -46,7 +46,11 @@ _COMPOSE_NAME = re.compile(r"[a-z0-9][a-z0-9_-]*")
 async def load_project(
     files: Sequence[str], env_files: Sequence[str], profiles: Sequence[str], name: str, env: CommandEnvironment
 ) -> LoadedProject:
-    """Each argument that is empty takes the default of ``docker compose``. Raises ``BadCommand``."""
+    """Loads a Compose project: merges its files, substitutes its variables and checks its references.
+
+    If ``files``, ``env_files``, ``profiles`` or ``name`` is empty, the default of ``docker compose`` is used. Raises
+    ``BadCommand`` if the project is invalid.
+    """
     paths, folder, sources, uses = await asyncio.to_thread(_read, files, env_files, env)
     name = name or sources.scope.estimates.get("COMPOSE_PROJECT_NAME", "")
     if name and not _STACK_NAME.fullmatch(name):
@@ -97,9 +101,12 @@ async def _config(
     name: str,
     env: CommandEnvironment,
 ) -> tuple[dict[str, Any], ScopeValues, str]:
-    """Runs Compose on private copies of the files. Returns the model, the values of the variables and the messages."""
+    """Runs ``docker compose config`` on temporary copies of the project's files.
+
+    Returns (the merged configuration, the values of its variables, Compose's stderr).
+    """
     compose, probe = program.compose_program(env), ComposeProbe(sources, uses)
-    # Compose accepts fewer names than a stack may have.
+    # Some valid stack names are not valid Compose project names. Use a random name, and replace it in the output.
     alias = name if not name or _COMPOSE_NAME.fullmatch(name) else f"stack{secrets.token_hex(8)}"
     originals: dict[str, str] = {}
     try:
@@ -141,12 +148,15 @@ async def _config(
 
 
 def _inactive_note(service: str, written: KeyLocator) -> FileNote:
-    message = f"leaves the service out: it needs the profile {listing(profiles_of(service, written))}"
+    message = f"excludes this service from the deploy: it needs the profile {listing(profiles_of(service, written))}"
     return FileNote(f"{service}: profiles", message, written("services", service, "profiles"))
 
 
 def _content_variables(model: Mapping[str, Any], values: ScopeValues, written: KeyLocator) -> dict[str, str]:
-    """Returns the variables that are the content of a secret or config, unless they are not set."""
+    """Returns the values of the variables that secrets and configs take their content from (``environment: NAME``).
+
+    Unset variables are omitted.
+    """
     return {
         entry["environment"]: known[entry["environment"]]
         for kind in ("secrets", "configs")

@@ -1,4 +1,4 @@
-"""Turns a message of ``docker compose config`` into an error with file, line, cause and fix."""
+"""Turns an error message from ``docker compose config`` into an error with file, line, cause and suggested fix."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _PATH = re.compile(
 )
 _UNKNOWN = re.compile(r"[Aa]dditional propert(?:y (.+?) is|ies '([^']+)'.*?) not allowed")
 _TYPE = re.compile(r"must be an? [\w, ]+|got \w+, want [\w, ]+")
-#: Keys for suggestions, by the key of their parent.
+#: The valid keys under each parent key, for "did you mean" suggestions.
 _KEYS = {
     "": " ".join((*TOP_KEYS, COMPOSE_KEYS[""])),
     "services": " ".join((*SERVICE_KEYS, *FORBIDDEN_KEYS, COMPOSE_KEYS[SERVICE_PATH]))
@@ -51,7 +51,7 @@ _KEYS = {
     "secrets": "driver environment external file gid labels mode name source target template_driver uid",
     "configs": "content environment external file gid labels mode name source target template_driver uid",
 }
-#: Fixes, by a word of the message.
+#: Maps a phrase in Compose's error message to the fix to suggest.
 _FIXES = {
     "duration": "write a duration, such as 10s or 1m30s",
     "size": "write a size, such as 512M or 2G",
@@ -72,7 +72,11 @@ _FIXES = {
 
 
 def compose_warnings(messages: str) -> Iterator[str]:
-    """Yields Compose's warnings, except those that are reported with their line or do not concern a stack."""
+    """Yields the warnings in the stderr of ``docker compose config``.
+
+    Skips warnings about unset variables, which dnet-tui reports itself with a line number, and warnings that do not
+    matter for a stack, such as that ``version`` is obsolete.
+    """
     for level, text in dict.fromkeys(_LOG_LINE.findall(messages)):
         if level == "warning" and not re.search(r"variable is not set|obsolete|external\.name|YAML 1\.2", text):
             yield redacted_text(text.replace('\\"', '"'))[:_MAX_SHOWN]
@@ -94,7 +98,10 @@ def _error(message: str, fix: str, position: FilePosition | None) -> FlagError:
 
 
 def _known_causes(text: str, sources: ProjectSources, uses: Sequence[VariableUse]) -> Iterator[FlagError]:
-    """Yields errors whose wording does not depend on Compose's message, which may quote a secret."""
+    """Yields errors for the causes that can be recognized in Compose's error message ``text``, such as a missing file.
+
+    The errors do not repeat Compose's message, because it may contain a secret.
+    """
     if re.search(r"unexpected character|unterminated quoted|key cannot contain|failed to (?:read|load)", text):
         yield from filter(None, (file.syntax_error() for file in sources.env_files.values() if file.path in text))
         yield from filter(None, (file.syntax_error() for file in sources.env_files.values()))
@@ -110,7 +117,7 @@ def _known_causes(text: str, sources: ProjectSources, uses: Sequence[VariableUse
         for name, (other, base) in source.bases.items():
             if base not in other.services and base in text:
                 position = source.position(member(source.services[name][1], "extends") or source.root)
-                fix = did_you_mean(base, set(other.services) - {name}) or "name a service"
+                fix = did_you_mean(base, set(other.services) - {name}) or "specify an existing service"
                 yield _error(f"{name} extends {base}, which is not a service of that file", fix, position)
             elif "ircular" in text and name in text:
                 position = source.position(member(source.services[name][1], "extends") or source.root)
@@ -191,11 +198,11 @@ def _by_message(text: str, sources: ProjectSources, mask: SecretMask) -> FlagErr
         near = closest(key, set(_KEYS.get(section, "").split()) - {key})
         fix = f"did you mean {near}?" if near else "remove it, correct its indentation, or start its name with x-"
         if not parent and member(node, "image") is not None:
-            fix = "put the services below services:"
+            fix = 'put the services under a top-level "services:" key'
         if len(parent) == 1:
             fix = "use only letters, digits, _, . and - in a name"
         shown = redacted_text(key, is_argument=True)
-        return _error(f"{shown} is not a key of {dotted or 'a Compose file'}", fix, position)
+        return _error(f"{shown} is not a valid key in {dotted or 'a Compose file'}", fix, position)
     cause = text.replace(dotted, "").lower()
     fix = next((fix for word, fix in _FIXES.items() if re.search(rf"(?<!im)(?<!sup){word}", cause)), "")
     if wanted := _TYPE.search(text):
@@ -230,7 +237,10 @@ _Place = tuple[YamlSource, KeyPath, yaml.Node]
 
 
 def _at_path(dotted: str, documents: Sequence[YamlSource]) -> Iterator[_Place]:
-    """Yields the values at a path such as ``services[web].ports.[]``, or else those at its longest known start."""
+    """Yields the YAML values at a path from a Compose error message, such as ``services[web].ports.[]``.
+
+    If no file has that path, yields the values at its closest existing parent.
+    """
     wanted = re.sub(r"\.?\[([^\]]*)\]", lambda index: f".{index[1] or '*'}", dotted).rstrip(".,")
     while wanted:
         pattern = re.compile(re.escape(wanted).replace(r"\*", "[^.]+"))
@@ -252,7 +262,10 @@ def _is_quoted(place: _Place, text: str) -> bool:
 
 
 def _by_value(text: str, documents: Sequence[YamlSource]) -> Iterator[_Place]:
-    """Finds the value that a message without a path is about, such as ``invalid containerPort: 8o``."""
+    """Yields the YAML values that a Compose error message may refer to, by searching for the value that it quotes.
+
+    Used for messages that do not name a key, such as ``invalid containerPort: 8o``.
+    """
     word = text.rpartition(": ")[2].strip("\"'")
     is_port = re.search(r"port|proto|IP address", text, re.IGNORECASE) is not None
     for source in reversed(documents):

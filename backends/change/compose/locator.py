@@ -1,4 +1,4 @@
-"""Finds where a key of the merged Compose model is written."""
+"""Finds the file and line that a setting of a merged Compose project comes from."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _REPLACED = ("command", "entrypoint", "test")
 
 
 class Written(NamedTuple):
-    """A place where a key or a list entry is written."""
+    """One occurrence of a key or list entry in a Compose file, with its YAML nodes."""
 
     source: YamlSource
     key: yaml.Node
@@ -32,7 +32,10 @@ class Written(NamedTuple):
 
 
 class KeyLocator:
-    """Finds where keys are written. It looks them up on demand, and caches them."""
+    """Finds the file and line where a key, such as ``services.web.image``, is set in a project's Compose files.
+
+    Results are computed on demand and cached.
+    """
 
     def __init__(self, layers: Sequence[YamlSource], model: Mapping[str, Any] | None = None) -> None:
         self._model = model or {}
@@ -46,7 +49,10 @@ class KeyLocator:
         return None
 
     def places(self, *path: str | int) -> list[Written]:
-        """Returns every place that contributes to exactly this key. The one that takes precedence is first."""
+        """Returns every occurrence of the key at ``path`` in the Compose files, highest precedence first.
+
+        Occurrences that a later file discards with ``!reset`` or ``!override`` are omitted.
+        """
         if path not in self._places:
             parents, step = self.places(*path[:-1]), path[-1]
             places = self._entry(parents, path, step) if isinstance(step, int) else self._named(parents, step)
@@ -56,7 +62,10 @@ class KeyLocator:
         return self._places[path]
 
     def names(self, *path: str | int) -> list[str]:
-        """Returns the keys of a mapping, or the texts of a list, in all files."""
+        """Returns the keys of the YAML mapping, or the items of the list, at ``path``, combined from all Compose files.
+
+        For example, ``names("services")`` returns all service names.
+        """
         nodes = [place.value for place in reversed(self.places(*path))]
         texts = [text_of(item) for node in nodes if isinstance(node, yaml.SequenceNode) for item in node.value]
         keys = [name for node in nodes for name in members(node) if self.places(*path, name)]
@@ -76,7 +85,11 @@ class KeyLocator:
                 yield Written(source, *pair)
 
     def _entry(self, parents: Sequence[Written], path: KeyPath, index: int) -> Iterator[Written]:
-        """Compose merges, expands and sorts lists, so an entry is recognized by its content."""
+        """Yields the list entry in the Compose files that became item ``index`` of a list in Compose's merged output.
+
+        Compose merges, expands and sorts lists, so the index may differ in the file. The entry with the most similar
+        content is chosen instead.
+        """
         is_replaced = len(path) > 1 and path[-2] in _REPLACED
         written = [place for parent in reversed(parents[:1] if is_replaced else parents) for place in _items(parent)]
         value: Any = self._model
@@ -90,7 +103,7 @@ class KeyLocator:
             return
         wanted = set(_words(value))
         scores = [(_similarity(place, wanted), number == index, number) for number, place in enumerate(written)]
-        if len(parents) > 1:  # of equal entries, the later file's wins
+        if len(parents) > 1:  # if entries match equally well, prefer the one in the later file
             scores = [(similarity, similarity == 0 and is_same, number) for similarity, is_same, number in scores]
         yield written[max(scores)[2]]
 
@@ -110,7 +123,10 @@ def _words(value: Any) -> Iterator[str]:
 
 
 def _similarity(place: Written, wanted: set[str]) -> float:
-    """Returns how many words of a list entry are among ``wanted``, less a little for each that is not."""
+    """Scores how well a list entry in a Compose file matches the words in ``wanted``.
+
+    Each word of the entry that is in ``wanted`` adds 1, and each other word subtracts 0.01.
+    """
     texts = [text_of(place.key), *(text_of(node) for _, node in walk(place.value))]
     score = 0.0
     for word in set(_WORD.findall(estimated(" ".join(texts), place.source.scope.estimates))):
@@ -125,7 +141,9 @@ def _similarity(place: Written, wanted: set[str]) -> float:
 
 
 def _with_bases(place: Written, name: str) -> Iterator[Written]:
-    """Yields a service, and then those that it extends."""
+    """Yields the definition of a Compose service, followed by those of the services that it inherits from with
+    ``extends``.
+    """
     yield place
     source, seen = place.source, {(place.source, name)}
     while (base := source.bases.get(name)) and base not in seen and base[1] in base[0].services:

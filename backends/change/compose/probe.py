@@ -1,7 +1,8 @@
-"""Adds services to a project that make ``docker compose config`` report what it would otherwise leave out.
+"""Adds dummy services ("probes") to a Compose project, so that ``docker compose config`` prints more information.
 
-A probe's labels report the values of variables, and its references keep unused networks, volumes, secrets and configs
-in the output. Compose 2.26 has neither ``--environment`` nor ``--all-resources``.
+A dummy service has a label for each variable, which reveals the variable's value. It also refers to every network,
+volume, secret and config, so that Compose does not drop unused ones from its output. This is needed because Compose
+2.26 has neither ``--environment`` nor ``--all-resources``.
 """
 
 from __future__ import annotations
@@ -26,7 +27,12 @@ class ComposeProbe:
             self._names.setdefault(use.source.scope, set()).update(inner.name for inner in use.nested())
 
     def text(self, write: Callable[[str], str]) -> str:
-        """Returns a Compose file to merge last. ``write`` saves the text of another file and returns its path."""
+        """Returns the text of a Compose file with dummy services whose labels reveal the values of the project's
+        variables.
+
+        Pass this file to Compose after all others. ``write`` is called for each extra file that it includes: it must
+        save the given text and return the path.
+        """
         declared = KeyLocator(self._sources.layers)
         services = [
             {"image": "none", "labels": {"$": "$$", **{name: f"${{{name}+=}}${{{name}-}}" for name in names}}}
@@ -48,7 +54,12 @@ class ComposeProbe:
         return json.dumps(probe, ensure_ascii=False)
 
     def read(self, output: str) -> tuple[dict[str, Any], ScopeValues]:
-        """Returns the model without the probes and with ``$`` unescaped, and the variables that are set."""
+        """Parses the JSON output of ``docker compose config``, and returns (configuration, values of the variables that
+        are set).
+
+        The values come from the labels of the dummy services that ``text`` added. Those services are removed from the
+        configuration, and ``$$`` is converted back to ``$``.
+        """
         model = json.loads(output)
         if "$$" in model["services"][f"{_SERVICE}-0"]["labels"]:
             model = json.loads(output.replace("$$", "$"))

@@ -25,7 +25,10 @@ PLUGIN_FOLDERS = tuple(
 
 
 def compose_program(env: CommandEnvironment) -> str:
-    """Returns the path of the CLI plugin, or else of ``docker-compose``. Raises ``BadCommand`` if there is neither."""
+    """Returns the path of Docker Compose: the docker CLI plugin, or else ``docker-compose`` on the ``PATH``.
+
+    Raises ``BadCommand`` if neither is installed, or only Compose 1.
+    """
     config = Path(env.environ.get("DOCKER_CONFIG") or os.path.join(folders.home(env.environ), ".docker"))
     extra: list[str] = []
     with contextlib.suppress(OSError, ValueError, LookupError, TypeError):
@@ -52,8 +55,12 @@ def _is_python(path: str) -> bool:
 
 
 async def run_config(program: str, options: Sequence[str], scratch: str, env: CommandEnvironment) -> tuple[str, str]:
-    """Returns Compose's output, which is empty if it failed, and its messages. Raises ``TimeoutError``."""
-    # Some versions ask the engine whether it is Docker Desktop. The flag leaves ${DOCKER_HOST} as the user has set it.
+    """Runs ``docker compose config`` and returns (stdout, stderr). Stdout is empty if the command failed.
+
+    Raises ``TimeoutError``.
+    """
+    # Some Compose versions contact the engine to detect Docker Desktop, so point them at a nonexistent socket. Use
+    # --host rather than DOCKER_HOST, because the Compose file may use ${DOCKER_HOST}.
     arguments = ["--host", f"unix://{scratch}/none", *options, "config", "--no-consistency", "--format=json"]
     environ = {name: value for name, value in env.environ.items() if not name.startswith("DOCKER_CLI_PLUGIN_")}
     try:
@@ -65,7 +72,9 @@ async def run_config(program: str, options: Sequence[str], scratch: str, env: Co
             stderr=asyncio.subprocess.PIPE,
             cwd=env.folder or None,
             env={**environ, "GIT_TERMINAL_PROMPT": "0"},
-            start_new_session=True,  # git and ssh, which fetch remote includes, cannot prompt, and end with Compose
+            # Compose runs git and ssh for remote includes. In a new session they cannot prompt on the terminal, and
+            # can be killed together with Compose.
+            start_new_session=True,
         )
     except OSError as error:
         raise refuse(f"{program} cannot be run: {error.strerror or error}", "compose-file", INSTALL) from error

@@ -20,17 +20,19 @@ class LoadedProject:
     files: tuple[str, ...]
     """Absolute paths of the Compose files that were given or found; ``-`` is standard input."""
     model: Mapping[str, Any] = field(repr=False)
-    """The output of ``docker compose config``. Values are final: a ``$`` is a literal ``$``."""
+    """The parsed output of ``docker compose config``. Variables are already substituted, so any ``$`` is literal."""
     locate: KeyLocator = field(repr=False)
-    """Finds where a key is written, given its path: ``locate("services", "web", "ports", 0)``.
+    """Returns the file and line where a key is set, given its path: ``locate("services", "web", "ports", 0)``.
 
-    If the key is not written in any file, returns the position of its nearest parent that is.
+    If no Compose file has the key, returns the position of its closest existing parent.
     """
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The values of the variables from which secrets and configs take their content (``environment: NAME``)."""
     variables: tuple[Variable, ...] = ()
     notes: tuple[FileNote, ...] = ()
-    """Remarks about loading, such as a service that is left out because its profile is not active."""
+    """Messages for the user from loading the project, such as that a service is skipped because its profile is not
+    active.
+    """
     warnings: tuple[str, ...] = ()
     inactive: tuple[str, ...] = ()
     """Names of the services whose profiles are not active."""
@@ -43,12 +45,18 @@ class StackFile:
     """A Compose project in the format that ``docker stack deploy`` accepts."""
 
     text: str = field(repr=False)
-    """The file, for the CLI's standard input. It refers to no variables and no other files."""
+    """The file's text, to pass to ``docker stack deploy`` on standard input. It refers to no variables and no other
+    files.
+    """
     contents: Mapping[tuple[str, str], bytes] = field(default_factory=dict, repr=False)
-    """The content of each secret and config, by collection and name in the swarm: ``("secrets", "shop_token")``."""
+    """The content of each secret and config, keyed by type and swarm name, such as ``("secrets", "shop_token")``."""
     depends_on: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """For each service, the condition for each of its dependencies. Names are those in the swarm: ``shop_web``."""
+    """Maps each service to ``{dependency: condition}``. Services have their swarm names, such as ``shop_web``."""
     notes: tuple[FileNote, ...] = ()
-    """One note for each key that is translated or has no effect."""
+    """A message for each Compose key that was converted to its Swarm equivalent or has no effect."""
     modes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
-    """The ``Mode`` of each job that ``text`` declares as a plain service, because the CLI is too old for jobs."""
+    """The ``Mode`` to set in the service spec of each job, by service name, if the docker CLI is too old to support
+    jobs.
+
+    In that case, ``text`` declares the jobs as ordinary services.
+    """

@@ -1,6 +1,6 @@
-"""Checks what the services of a Compose project refer to.
+"""Checks that the profiles, networks, volumes, secrets, configs and dependencies used in a Compose project exist.
 
-Compose's own consistency check is turned off, because it refuses files that ``docker stack deploy`` accepts.
+Compose's own consistency check is turned off, because it rejects some files that ``docker stack deploy`` accepts.
 """
 
 from __future__ import annotations
@@ -40,14 +40,17 @@ def check_profiles(profiles: Sequence[str], model: Mapping[str, Any], written: K
         if known:
             fix = f"choose a profile: {listing(sorted(known), 6)}"
             raise BadCommand(FlagError("Every service has a profile, and none is active", "profile", suggestion=fix))
-        fix = "add one below services:"
+        fix = 'add a service under "services:"'
         raise BadCommand(
             FlagError("The project has no services", "compose-file", suggestion=fix, file=written("services"))
         )
 
 
 def _referenced(service: Mapping[str, Any], kind: str) -> Iterator[tuple[str | int, str]]:
-    """Yields the key or index of each reference of a service to a resource, with the name of the resource."""
+    """Yields the networks, volumes, secrets or configs (``kind``) that a Compose service uses.
+
+    Each item is (key or list index in the service's definition, name of the resource).
+    """
     if kind == "networks":
         yield from ((name, name) for name in service.get(kind, ()))
         return
@@ -73,7 +76,10 @@ def check_resources(model: Mapping[str, Any], written: KeyLocator) -> None:
 
 
 def drop_unused_resources(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> None:
-    """Removes the resources that only inactive services use. Those that no service uses stay, as in a stack."""
+    """Removes the networks, volumes, secrets and configs that are used only by services whose profile is not active.
+
+    Resources that no service uses at all are kept, because ``docker stack deploy`` keeps them too.
+    """
     for kind in RESOURCES:
         unused = {"default"} if kind == "networks" and not written.places(kind, "default") else set()
         for place in (place for name in inactive for place in written.places("services", name, kind)):
@@ -88,9 +94,11 @@ def drop_unused_resources(model: dict[str, Any], inactive: Sequence[str], writte
 
 
 def resolve_dependencies(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> list[FileNote]:
-    """Removes the dependencies that cannot be met, with a note for each.
+    """Removes ``depends_on`` entries that name a missing or inactive service or form a cycle, and returns a note for
+    each.
 
-    Raises ``BadCommand`` instead for a required one in the long syntax. ``docker stack deploy`` ignores the short one.
+    If such an entry is required and uses the long (mapping) syntax, raises ``BadCommand`` instead. The short (list)
+    syntax is never an error, because ``docker stack deploy`` accepts and ignores it.
     """
     services, notes = model["services"], list[FileNote]()
 
@@ -124,6 +132,6 @@ def resolve_dependencies(model: dict[str, Any], inactive: Sequence[str], written
         except CycleError as error:
             cycle = error.args[1][::-1]
             name, other = min(pairwise(cycle), key=lambda edge: is_strict(*edge))
-            drop(name, other, f"which makes a cycle: {' → '.join(cycle)}", "remove one of these dependencies")
+            drop(name, other, f"which creates a cycle: {' → '.join(cycle)}", "remove one of these dependencies")
         else:
             return notes

@@ -1,4 +1,8 @@
-"""A cursor for translating one mapping of a Compose project. Each key that is not taken from it gets a note."""
+"""Defines ``ModelSection``, which tracks the keys of a Compose project that have been converted for Swarm.
+
+The conversion code removes ("takes") each key that it handles. Keys that are left over are reported to the user as
+having no effect.
+"""
 
 from __future__ import annotations
 
@@ -19,21 +23,26 @@ from backends.redaction import redacted_text
 
 @dataclass(slots=True)
 class TranslationLog:
-    """The notes and errors of a translation."""
+    """The notes and errors collected while a Compose project is converted into a ``docker stack deploy`` file."""
 
     notes: list[FileNote] = field(default_factory=list)
     errors: list[FlagError] = field(default_factory=list)
 
 
 class ModelSection:
-    """A mapping of the project's model, such as a service or its ``healthcheck``."""
+    """One mapping in a Compose configuration, such as a service or its ``healthcheck``, while it is converted for
+    Swarm.
+
+    Reading a key with ``take`` or ``pop`` removes it. ``note_rest`` then reports the remaining keys as having no
+    effect.
+    """
 
     def __init__(
         self, project: LoadedProject, log: TranslationLog, path: KeyPath, values: Mapping[str, Any] | None
     ) -> None:
         self.project, self.path, self._log = project, path, log
         self.values = dict(values or {})
-        """The keys that have not been taken yet."""
+        """The keys and values that have not been converted yet."""
         self._children: list[ModelSection] = []
 
     @property
@@ -41,7 +50,9 @@ class ModelSection:
         return str(self.path[-1])
 
     def take(self, *keys: str) -> Spec:
-        """Removes ``keys``, and returns those that have a value."""
+        """Removes ``keys`` from this section and returns them with their values, omitting those that are missing or
+        ``None``.
+        """
         taken = {key: self.values.pop(key, None) for key in keys}
         return {key: value for key, value in taken.items() if value is not None}
 
@@ -49,11 +60,13 @@ class ModelSection:
         return self.take(key).get(key, default)
 
     def child(self, key: str) -> ModelSection:
-        """Takes the mapping under ``key``; it is empty if there is none."""
+        """Removes the mapping under ``key`` and returns it as a child section, which is empty if the key is missing."""
         return self._section(self.pop(key), key)
 
     def entries(self, key: str) -> list[ModelSection]:
-        """Takes the list of mappings, or the named mappings, under ``key``."""
+        """Removes the list or mapping under ``key``, such as ``ports`` or ``networks``, and returns a child section for
+        each item.
+        """
         values = self.pop(key, ())
         pairs = values.items() if isinstance(values, dict) else enumerate(values)
         return [self._section(value, key, name) for name, value in pairs]
@@ -66,16 +79,20 @@ class ModelSection:
         return self.project.locate(*self.path, *keys)
 
     def text(self, *keys: str) -> str:
-        """Returns a single value as it is written, with its variables filled in; empty if no file has it."""
+        """Returns the scalar at ``keys`` as it appears in the Compose file, with variables substituted; empty if no
+        file sets it.
+        """
         places = self.project.locate.places(*self.path, *keys)
         return estimated(text_of(places[0].value), places[0].source.scope.estimates) if places else ""
 
     def is_written(self, key: str) -> bool:
-        """Returns whether a file has ``key``, as opposed to Compose having added it as a default."""
+        """Returns whether ``key`` appears in a Compose file. False for a default that Compose itself added."""
         return bool(self.project.locate.places(*self.path, key))
 
     def _label(self, key: str) -> str:
-        """Names a key with its owner: ``web: ports.host_ip``, ``network back: enable_ipv6``."""
+        """Returns how messages refer to ``key``, prefixed with its service or other object: ``web: ports.host_ip``,
+        ``network back: enable_ipv6``.
+        """
         words = [part for part in (*self.path, key) if isinstance(part, str) and part]
         if words[:1] == ["services"] and words[2:3] == ["networks"] and words[4:]:
             del words[2:4]
@@ -85,9 +102,9 @@ class ModelSection:
         return f"{owner}: {'.'.join(words[2:])}" if words[2:] else owner
 
     def note(self, key: str, message: str, *, translated: bool = False, serious: bool = False, label: str = "") -> None:
-        """Adds a note about ``key``, or about the whole section if ``key`` is empty.
+        """Records a message for the user about the Compose key ``key``, or about the whole section if it is empty.
 
-        ``label`` replaces the path of the key in the note.
+        If ``label`` is given, the message shows it instead of the key's path.
         """
         name = f"{self._label('').partition(':')[0]}: {label}" if label else self._label(key)
         position = self.position(key) if key else self.position()
@@ -100,7 +117,11 @@ class ModelSection:
         self._log.errors.append(FlagError(redacted_text(f"{owner} {problem}"), "", suggestion=fix, file=position))
 
     def note_rest(self) -> None:
-        """Notes each key that was not taken from this section or its children. Extensions are not settings."""
+        """Adds a "has no effect" note for each Compose key in this section and its children that has not been
+        converted.
+
+        Extension keys (``x-…``) are skipped.
+        """
         kind = ".".join(part for part in (*self.path[:1], *self.path[2:]) if isinstance(part, str))
         for key, value in self.values.items():
             if not key.startswith("x-") and (value not in (None, {}, []) or self.is_written(key)):

@@ -1,7 +1,8 @@
-"""Translates a service of a Compose project into a service of a stack file.
+"""Converts one service of a Compose project into the format that ``docker stack deploy`` accepts.
 
-``docker compose config`` adds defaults. Where ``docker stack deploy`` does not, the form
-in the file is restored, so that both commands send the same spec and neither restarts the other's tasks.
+``docker compose config`` fills in some defaults that ``docker stack deploy`` does not. These are removed again, so that
+``dnet-tui deploy`` and ``docker stack deploy`` send the same spec for the same file. Otherwise, switching between the
+two commands would restart the tasks.
 """
 
 from __future__ import annotations
@@ -24,19 +25,22 @@ _SETS = ("cap_add", "cap_drop", "dns", "dns_search")
 _FILE_REFERENCE = ("source", "target", "uid", "gid", "mode")
 #: Keys that Compose has already applied.
 _LOADED = ("profiles", "extends", "env_file", "label_file")
-#: An action that only a template written for Swarm has.
+#: Matches Go template syntax that is clearly meant for Swarm, such as ``{{.Task.Slot}}``.
 _SWARM_TEMPLATE = re.compile(r"""\{\{-?\s*["`]|\{\{[^}]*\.(Service|Node|Task)\b""")
 
 
 def translate_service(service: ModelSection, file_format: StackFormat, awaited: bool) -> Spec:
-    """Returns the service for the stack file. ``awaited``: other services wait for it to complete."""
+    """Converts a Compose service into its definition for ``docker stack deploy``.
+
+    ``awaited`` is true if another service depends on this service with ``service_completed_successfully``.
+    """
     _check_image(service)
     service.take(*_LOADED)
     result = service.take(*_UNCHANGED) | {key: _unique(values) for key, values in service.take(*_SETS).items()}
     for key, words in service.take("entrypoint", "command").items():
         result[key] = words
         if not words and (key == "entrypoint" or "entrypoint" not in result):
-            service.note(key, "has no effect when empty; the image's is used")
+            service.note(key, "has no effect when empty; the image's default is used")
     if "logging" in service.values:
         result["logging"] = service.child("logging").take("driver", "options")
     if "healthcheck" in service.values:
@@ -75,7 +79,7 @@ def _check_image(service: ModelSection) -> None:
         fix = f"add image: REGISTRY/{service.key}, then run docker compose build --push"
         service.fail("build", "has build but no image, and Swarm does not build images", fix)
     elif "provider" in service.values:
-        service.fail("provider", "has a provider, which Swarm cannot run", "give it a profile, to leave it out")
+        service.fail("provider", "has a provider, which Swarm cannot run", "give it a profile to exclude it")
     else:
         service.fail("", "has no image", "add image: NAME")
 
@@ -83,13 +87,14 @@ def _check_image(service: ModelSection) -> None:
 def _network_mode(service: ModelSection) -> None:
     mode = service.pop("network_mode")
     if mode == "host":
-        service.note("network_mode", "has no effect; join the external network host")
+        service.note("network_mode", 'has no effect; attach the service to the external network named "host"')
     elif mode == "none":
-        service.note("network_mode", "has no effect: the service HAS a network", serious=True)
+        service.note("network_mode", "none has no effect: the service still has network access", serious=True)
     elif mode and ":" in mode:
-        service.note("network_mode", f"has no effect: traffic bypasses {mode.partition(':')[2]}", serious=True)
+        message = f"has no effect: the service does not share the network namespace of {mode.partition(':')[2]}"
+        service.note("network_mode", f"{message}, so its traffic does not go through that container", serious=True)
     elif mode:
-        service.note("network_mode", "has no effect; it joins the default network")
+        service.note("network_mode", "has no effect; the service joins the default network")
 
 
 def _healthcheck(section: ModelSection, file_format: StackFormat) -> Spec:
@@ -106,8 +111,9 @@ def _environment(section: ModelSection) -> Iterator[tuple[str, str | None]]:
         value = section.pop(name)
         if value and "{{" in value and not _SWARM_TEMPLATE.search(value):
             value = value.replace("{{", '{{"{{"}}')
-            section.note(name, "is escaped: Swarm reads {{ as a template", translated=True)
-        # The CLI replaces an empty value with its own variable of that name, but no variable is named ``NAME=``.
+            section.note(name, "has its {{ escaped, because Swarm would treat it as a template", translated=True)
+        # The docker CLI would replace an empty value with the variable NAME from its own environment. Using the key
+        # ``NAME=`` without a value prevents that, since no variable can have that name.
         yield (f"{name}=", None) if value == "" else (name, value)
 
 
@@ -116,7 +122,7 @@ def _port(entry: ModelSection) -> Spec:
     if entry.is_written("target"):
         port = {key: value for key, value in port.items() if entry.is_written(key)}
     published, address = str(entry.pop("published", "")), entry.pop("host_ip", "")
-    # The loader has expanded ranges. The ports of a range get equal notes, which are merged.
+    # Port ranges were expanded during loading. All ports of a range get identical notes, which are deduplicated later.
     written = entry.text("published") or entry.text()
     ports = re.search(r"(\d+-\d+)(?::\d+(-\d+)?(/\w+)?)?$", written)
     label = f"port {ports[1] if ports else published or port.get('target')}"
@@ -150,7 +156,7 @@ def _mount(entry: ModelSection, file_format: StackFormat) -> Spec:
             del mount["volume"]["subpath"]
             options.note("subpath", f"needs {missing}: the WHOLE volume is mounted", serious=True, label="subpath")
     elif kind == "image":
-        if entry.child("image").pop("subpath"):  # no schema of the CLI has this key
+        if entry.child("image").pop("subpath"):  # no version of docker stack deploy supports this key
             entry.fail("image", "mounts a subpath of an image, which a stack cannot do", "mount the whole image")
         if missing := file_format.require(features.IMAGE_MOUNT):
             entry.fail("type", f"mounts an image, which needs {missing}", "upgrade Docker, or use a volume")

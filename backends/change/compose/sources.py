@@ -27,10 +27,13 @@ _REMOTE = re.compile(r"(?:https?|git|ssh|oci)://|git@|github\.com/")
 
 @dataclass(frozen=True, eq=False)
 class VariableScope:
-    """The variables of a project. An included project adds its own env files."""
+    """The variables available for ``${…}`` substitution in a Compose file.
+
+    A project that is loaded with ``include`` gets a separate scope if it has its own env files.
+    """
 
     env_files: tuple[EnvFile, ...]
-    """Later files win."""
+    """The env files that define the variables. Later files override earlier ones."""
     estimates: Mapping[str, str] = field(repr=False)
 
 
@@ -67,19 +70,27 @@ class YamlSource:
 
 
 class ProjectSources:
-    """All local files of a project. The constructor raises ``BadCommand`` for one that Compose must not read."""
+    """All local files of a Compose project, including those that ``include``, ``extends`` and ``env_file`` refer to.
+
+    The constructor reads them. It raises ``BadCommand`` for a file that should not be passed to Compose, for example
+    because it is too large or not valid YAML.
+    """
 
     def __init__(self, paths: Sequence[str], folder: str, env_files: Sequence[EnvFile], env: CommandEnvironment):
         self._env = env
         self.scope = VariableScope(tuple(env_files), estimated_values(env_files, env.environ))
         self.given: list[ComposeFile] = []
         self.layers: list[YamlSource] = []
-        """The documents that are merged into the model. Later ones win."""
+        """The YAML documents that Compose merges into the project's configuration. Later documents override earlier
+        ones.
+        """
         self.extended: dict[tuple[str, VariableScope], YamlSource] = {}
         self.env_files = {file.path: file for file in env_files}
         """The env files of the project, of included projects and of services."""
         self.missing: list[FlagError] = []
-        """Errors for unreadable files. They count only if Compose fails: it may not need the file."""
+        """Errors for referenced files that are missing or unreadable. They are reported only if Compose fails, since
+        Compose may not need these files.
+        """
         self.remote: FilePosition | None = None
         self._count = 0
         stdin = env.read_input() if "-" in paths else b""
@@ -103,11 +114,11 @@ class ProjectSources:
         except yaml.YAMLError as error:
             raise BadCommand(_syntax_error(file, error)) from None
         if not roots:
-            raise refuse(f"{'The input' if path == '-' else path} is empty", "compose-file", "start it with services:")
+            raise refuse(f"{'The input' if path == '-' else path} is empty", "compose-file", 'add a "services:" key')
         documents = [YamlSource(file, root, folder, scope) for root in roots]
         for source in documents:
             if not isinstance(source.root, yaml.MappingNode):
-                wrong = source.refusal(source.root, "This is not a Compose file", "start the file with services:")
+                wrong = source.refusal(source.root, "This is not a Compose file", 'start the file with "services:"')
                 raise BadCommand(invisible_cause(wrong.errors[0], [file]) or wrong.errors[0])
         return documents
 
@@ -175,7 +186,7 @@ class ProjectSources:
         return self.env_files[path]
 
     def _paths(self, source: YamlSource, nodes: Sequence[yaml.Node]) -> Iterator[tuple[yaml.Node, str]]:
-        """Yields the absolute path for each node that names a local file."""
+        """Yields (YAML node, absolute path) for each YAML node whose value is a local path. Remote URLs are skipped."""
         for node in nodes:
             text = estimated(text_of(node), source.scope.estimates)
             if _REMOTE.match(text):
@@ -184,14 +195,18 @@ class ProjectSources:
                 yield node, os.path.normpath(os.path.join(source.folder, folders.expand(text, self._env.environ)))
 
     def _fits(self, source: YamlSource, node: yaml.Node, path: str) -> bool:
-        """Returns whether a file can be read. Raises ``BadCommand`` if it is too large, or may never end."""
+        """Returns whether ``path`` is a readable regular file.
+
+        Raises ``BadCommand`` if the file is too large, or is a device or pipe, which could block or supply endless
+        data.
+        """
         if os.path.isfile(path) and os.access(path, os.R_OK):
             if os.path.getsize(path) <= MAX_FILE_BYTES:
                 return True
             limit = f"{MAX_FILE_BYTES >> 20} MiB"
             raise source.refusal(node, f"{node.value} is larger than {limit}", f"use a file of at most {limit}")
         if os.path.isdir(path):
-            problem, fix = "is a directory", "name a file"
+            problem, fix = "is a directory", "specify a file"
         elif os.path.isfile(path):
             problem, fix = "cannot be read: permission denied", "make it readable for your user"
         elif not os.path.exists(path):

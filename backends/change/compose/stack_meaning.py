@@ -1,7 +1,7 @@
-"""Keeps the meaning that a file has for ``docker stack deploy`` where Compose would refuse or change it.
+"""Stops ``docker compose config`` from rejecting or altering values that are valid for ``docker stack deploy``.
 
-Some values are escaped before Compose reads the file. ``restore`` undoes that, and normalizes the output of
-different Compose versions.
+For example, Compose cuts a ``command`` off at a shell operator. ``escaped`` protects such values before Compose reads
+the file. ``restore`` undoes the escaping in Compose's output, and evens out differences between Compose versions.
 """
 
 from __future__ import annotations
@@ -25,19 +25,24 @@ from backends.change.stack.yaml_tree import entries, member, members, text_of
 _MARK = "dnet-tui-verbatim."
 _COMMAND = "dnet-tui-command."
 _LINE_END = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
-#: Compose cuts a command off at a shell operator, or refuses it. A variable may contain one.
+#: Compose truncates or rejects a command that contains a shell operator. ``$`` is included because a variable's value
+#: may contain an operator.
 _SPLIT_DIFFERS = re.compile(r"[;&|<>()`#$\\]")
-#: Compose turns a date into a time, and takes an ``x-`` key of these mappings for an extension.
+#: Mappings with arbitrary keys, in which Compose would mistake a key that starts with ``x-`` for an extension.
 _FREE_MAPPINGS = ("environment", "labels", "options", "driver_opts")
+#: Compose would convert an unquoted date into a timestamp.
 _DATE = re.compile(r"\d{4}-\d\d?-\d\d?(?:[Tt ].*)?")
-#: The anchor and the tag before a value.
+#: Matches the YAML anchor and tag that may precede a value.
 _PROPERTIES = re.compile(r"(?>(?:(?:&\S++|!override|!reset)\s++)*)")
 #: Only the schema of ``docker stack deploy`` has this key.
 _STACK_ONLY = "cgroupns_mode"
 
 
 def escaped(text: str, documents: Sequence[YamlSource]) -> str:
-    """Returns the text of a file as Compose must see it. Every key stays on its line."""
+    """Returns the text of a Compose file, with the values escaped that ``docker compose config`` would reject or alter.
+
+    Line numbers are preserved, so that Compose's error messages still match the original file.
+    """
     starts = [0, *(end.end() for end in _LINE_END.finditer(text)), len(text)]
     edits = {
         (starts[node.start_mark.line] + node.start_mark.column, starts[node.end_mark.line] + node.end_mark.column): new
@@ -73,7 +78,7 @@ def _escapes(source: YamlSource) -> Iterator[tuple[yaml.Node, str]]:
             for name in [pair[0] for pair in members(node).values()] or entries(node):
                 if text_of(name).startswith("x-"):
                     yield name, _quoted(_MARK + name.value)
-    # Through an alias, a command may also be a value that cannot become a list.
+    # A command is escaped by wrapping it in a list. Skip it if another kind of key shares it via a YAML alias.
     yield from ((node, f"[{_quoted(_COMMAND + node.value)}]") for node in commands - others)
 
 
@@ -84,12 +89,19 @@ def _quoted(text: str) -> str:
 
 
 def unescaped(text: str) -> str:
-    """Removes the escape prefix from the names in Compose's output or messages."""
+    """Removes the prefix ``dnet-tui-verbatim.``, which ``escaped`` added to some names, from Compose's output or
+    messages.
+    """
     return text.replace(_MARK, "")
 
 
 def restore(model: dict[str, Any], written: KeyLocator) -> None:
-    """Changes Compose's output in place."""
+    """Edits the parsed output of ``docker compose config`` in place, so that it matches how ``docker stack deploy``
+    reads the original files.
+
+    For example, it splits escaped commands into arguments, expands port ranges and restores the order of
+    ``extra_hosts``.
+    """
     for key in [key for key in model if key.startswith("x-")]:
         del model[key]
     for name, volume in model.get("volumes", {}).items():
@@ -125,7 +137,11 @@ def restore(model: dict[str, Any], written: KeyLocator) -> None:
 
 
 def _restore_targets(name: str, service: dict[str, Any], written: KeyLocator) -> None:
-    """Compose adds the default target of a secret or config, and removes the slash at the end of a mount's target."""
+    """Resets the ``target`` of a service's secrets, configs and mounts to what the Compose file says.
+
+    ``docker compose config`` adds a default target to secrets and configs, and strips the trailing slash from mount
+    targets.
+    """
     for kind, folder in (("secrets", "/run/secrets"), ("configs", "")):
         for index, reference in enumerate(service.get(kind, ())):
             is_default = reference.get("target") == f"{folder}/{reference.get('source')}"
@@ -141,7 +157,10 @@ def _restore_targets(name: str, service: dict[str, Any], written: KeyLocator) ->
 
 
 def _plain(node: yaml.Node, source: YamlSource) -> Any:
-    """Returns a value that Compose's output lacks. Its scalars are text or null."""
+    """Converts a YAML node to dicts, lists, strings and ``None``, with variables substituted.
+
+    Used for keys that ``docker compose config`` omits from its output.
+    """
     if isinstance(node, yaml.MappingNode):
         return {name: _plain(value, source) for name, (_, value) in members(node).items()}
     if isinstance(node, yaml.SequenceNode):
@@ -150,7 +169,10 @@ def _plain(node: yaml.Node, source: YamlSource) -> Any:
 
 
 def _single_ports(port: dict[str, Any]) -> list[dict[str, Any]]:
-    """For ``8000-8002:80``, Compose publishes one free port of the range, and a stack all of them."""
+    """Expands a port mapping with a published range, such as ``8000-8002:80``, into one mapping per port.
+
+    ``docker stack deploy`` publishes every port of the range, whereas Compose picks one free port.
+    """
     ports = re.fullmatch(r"(\d{1,5})-(\d{1,5})", str(port.get("published", "")))
     numbers = range(int(ports[1]), int(ports[2]) + 1) if ports else ()
     return [{**port, "published": str(number)} for number in numbers] or [port]

@@ -1,8 +1,9 @@
 """Translates a Compose project into a file that ``docker stack deploy`` accepts.
 
-Each key is passed on, translated with a note, or noted as having no effect. A key that ``docker stack deploy`` accepts
-keeps the meaning that it has there, even if the CLI ignores it. The exceptions have a note: ``restart: "no"``, and
-an ``env_file`` with quotes, variables or comments in its values.
+Each key is either copied, converted to its Swarm equivalent, or reported as having no effect. A key that ``docker stack
+deploy`` already accepts behaves as it does with that command, even if that means it is ignored. There are two
+exceptions, and the user gets a note about both: ``restart: "no"``, and an ``env_file`` whose values contain quotes,
+variables or comments.
 """
 
 from __future__ import annotations
@@ -37,7 +38,10 @@ _NOT_YAML = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 
 def translate(project: LoadedProject, env: CommandEnvironment) -> StackFile:
-    """Raises ``BadCommand`` with every problem that would keep Swarm from running the project."""
+    """Converts a Compose project into a file for ``docker stack deploy``.
+
+    Raises ``BadCommand`` with all problems that would prevent Swarm from running the project.
+    """
     log, file_format = TranslationLog(), StackFormat(env)
     root = ModelSection(project, log, (), project.model)
     root.take("name", "version", "include")
@@ -81,22 +85,30 @@ def translate(project: LoadedProject, env: CommandEnvironment) -> StackFile:
 
 
 def _note_env_files(service: ModelSection, env: CommandEnvironment) -> None:
-    """Notes an ``env_file`` that Compose has parsed where ``docker stack deploy`` takes each value literally."""
+    """Adds a note if a service's ``env_file`` has values with quotes, variables or comments.
+
+    dnet-tui interprets these as Compose does, whereas ``docker stack deploy`` would take each value literally.
+    """
     for source, _, node in service.project.locate.places(*service.path, "env_file"):
         for name in filter(None, map(text_of, entries(node))):
             with suppress(OSError):
                 path = os.path.join(source.folder, estimated(name, source.scope.estimates))
                 if os.path.isfile(path) and _NOT_LITERAL.search(env.read_file(path)):
-                    service.note("env_file", "is read as by Compose: quotes, $ and # count", translated=True)
+                    message = "is parsed as in Compose: quotes are stripped, $ expands variables, # starts a comment"
+                    service.note("env_file", message, translated=True)
 
 
 def without_dots(key: str) -> str:
-    """Returns the key of a service or network as Swarm allows it in a name."""
+    """Replaces the dots in a service or network name with dashes, because Swarm does not allow dots in these names."""
     return key.replace(".", "-")
 
 
 def _service_key(section: ModelSection, service: Spec, taken: Container[str]) -> str:
-    """Returns the service's key in the stack file. If that is a new one, adds the old one as a network alias."""
+    """Returns the name for a service in the ``docker stack deploy`` file: its Compose name, with dots replaced by
+    dashes.
+
+    If that changes the name, the old name is added as a network alias, so that it still resolves.
+    """
     key = without_dots(section.key)
     if key in taken:
         if key != section.key:
@@ -105,12 +117,16 @@ def _service_key(section: ModelSection, service: Spec, taken: Container[str]) ->
     service["networks"] = service["networks"] or {"default": {"aliases": []}}
     for attachment in service["networks"].values():
         attachment["aliases"] = list(dict.fromkeys([*attachment["aliases"], section.key]))
-    section.note("", f"is named {key}, with its old name as alias", translated=True)
+    section.note("", f"is renamed to {key}; its old name becomes a network alias", translated=True)
     return key
 
 
 def _take_job(service: Spec, file_format: StackFormat) -> Spec:
-    """If the CLI does not know jobs, turns a job into a plain service and returns the ``Mode`` that it should have."""
+    """If the docker CLI is too old to support Swarm jobs, rewrites a job as an ordinary service.
+
+    Returns the ``Mode`` that must later be set in the service spec to make it a job again; empty if nothing was
+    rewritten.
+    """
     deploy = service["deploy"]
     if deploy.get("mode") not in ("replicated-job", "global-job") or not file_format.require(JOBS):
         return {}
@@ -125,13 +141,20 @@ def _file_order(note: FileNote) -> tuple[str, int]:
 
 
 def _dump(file: Spec) -> str:
-    """Writes JSON, which the CLI reads as YAML without guessing the type of any string."""
+    """Serializes the ``docker stack deploy`` file as JSON.
+
+    JSON is valid YAML, and since all its strings are quoted, the docker CLI cannot mistake them for numbers or
+    booleans.
+    """
     text = json.dumps(_escaped(file), ensure_ascii=False, indent=1)
     return _NOT_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
 def _escaped(value: Any) -> Any:
-    """Escapes ``$``, which starts a variable in values but not in keys."""
+    """Replaces ``$`` with ``$$`` in all values, so that the docker CLI does not expand variables in them.
+
+    Keys are left unchanged, because the CLI does not expand variables in keys.
+    """
     if isinstance(value, dict):
         return {key: _escaped(member) for key, member in value.items()}
     if isinstance(value, list):
@@ -140,7 +163,11 @@ def _escaped(value: Any) -> Any:
 
 
 def _identity(section: ModelSection) -> Spec:
-    """Takes the name that a network, volume, secret or config has in the swarm, and whether it is external."""
+    """Returns the ``name`` and ``external`` keys for a network, volume, secret or config, and removes them from
+    ``section``.
+
+    The name defaults to ``<project>_<key>``, or to the key alone for an external object.
+    """
     if section.pop("external"):
         return {"name": section.pop("name", section.key), "external": True}
     return {"name": section.pop("name", f"{section.project.name}_{section.key}")}
@@ -156,7 +183,7 @@ def _network(section: ModelSection, joined: bool) -> Spec:
         return network
     if "." in section.key and not section.is_written("name"):
         network["name"] = without_dots(network["name"])
-        section.note("", f"is named {network['name']}; Swarm allows no dots", translated=True)
+        section.note("", f"is renamed to {network['name']}; Swarm does not allow dots", translated=True)
     network |= section.take("driver", "internal", "attachable", "labels")
     if network.get("driver") == "bridge":
         network["driver"] = "overlay"
@@ -171,7 +198,8 @@ def _network(section: ModelSection, joined: bool) -> Spec:
         network["driver_opts"] = given
     for key, value in given.items() if network.get("driver", "overlay") == "overlay" else ():
         if key == "encrypted" and str(value).lower() in ("false", "0", "no", "off"):
-            options.note(key, "ENCRYPTS with any value; remove the key", serious=True, label=key)
+            message = "turns encryption on even if set to false; remove the option to turn it off"
+            options.note(key, message, serious=True, label=key)
         elif key.startswith("com.docker.network.bridge."):
             options.note(key, "has no effect on an overlay network", label=key.removeprefix("com.docker.network."))
     if section.values.get("enable_ipv4"):
@@ -180,13 +208,16 @@ def _network(section: ModelSection, joined: bool) -> Spec:
     pools = []
     for pool in ipam.entries("config"):
         if section.values.get("enable_ipv6") and ":" in pool.values.get("subnet", ""):
-            continue  # left in the section, and so noted
+            continue  # the subnet stays in the section, so it is reported as having no effect
         pools += [pool.take("subnet")] if "subnet" in pool.values else []
     return network | {"ipam": ipam.take("driver") | {"config": pools}}
 
 
 def _data_object(section: ModelSection) -> Spec:
-    """Translates a secret or config. Its content stays out of the file."""
+    """Returns the definition of a secret or config for the ``docker stack deploy`` file.
+
+    The content is passed separately, so ``file`` is set to ``/dev/null``.
+    """
     definition = _identity(section)
     if "external" in definition:
         return definition
@@ -197,7 +228,9 @@ def _data_object(section: ModelSection) -> Spec:
 
 
 def _content(section: ModelSection, env: CommandEnvironment) -> bytes:
-    """Returns the content of a secret or config, and reports it if Swarm would reject it."""
+    """Returns the content of a secret or config. Records an error if the content is unreadable, empty or too large for
+    Swarm.
+    """
     key = next((key for key in ("file", "environment") if key in section.values), "content")
     source, inline = section.pop(key, ""), section.pop("content", "")
     if key == "file":

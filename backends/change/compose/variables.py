@@ -20,7 +20,7 @@ from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redac
 ScopeValues = Mapping[VariableScope, Mapping[str, str]]
 
 _MAX_WARNINGS = 50
-#: A shorter secret would be found in other values by chance.
+#: Shorter secrets are not masked in other text, because they would match by chance.
 _MIN_SECRET = 4
 _NAME = re.compile(r"[_a-zA-Z]\w*", re.ASCII)
 _UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
@@ -28,16 +28,22 @@ _UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
 
 @dataclass(frozen=True, slots=True)
 class VariableUse:
-    """A variable in a value of a Compose file."""
+    """One occurrence of a variable, such as ``${TAG}``, in a Compose file."""
 
     source: YamlSource
     node: yaml.Node = field(repr=False)
     substitution: Substitution
     text: str = field(repr=False)
-    """The variable as it is written; empty if it is only named, as in ``environment: [TOKEN]``."""
+    """The reference as it appears in the file, such as ``${TAG:-latest}``; empty for a bare name, as in ``environment:
+    [TOKEN]``.
+    """
     is_secret: bool
     may_be_literal: bool = False
-    """Whether this may be part of a password that has a ``$`` in it, so that even the name is secret."""
+    """True if this may not be meant as a variable, but be part of a password with an unescaped ``$``, as in
+    ``pa$word``.
+
+    The variable's name must then not be shown either.
+    """
 
     @property
     def position(self) -> FilePosition:
@@ -80,7 +86,10 @@ def _uses(source: YamlSource, path: KeyPath, node: yaml.Node) -> Iterator[Variab
 
 
 def _marked(text: str) -> str:
-    """Replaces each variable with a numbered word, to see which of them redaction hides."""
+    """Replaces each variable in ``text`` with a numbered placeholder: ``v0qx``, ``v1qx`` and so on.
+
+    The caller then redacts secrets in the result. If a placeholder disappears, that variable holds a secret.
+    """
     parts, end = [], 0
     for number, use in enumerate(substitutions(text)):
         parts += [text[end : use.start], f"v{number}qx"]
@@ -97,7 +106,9 @@ def _interpolated(source: YamlSource, node: yaml.Node, shown: str) -> Iterator[V
 
 
 def secret_names(uses: Sequence[VariableUse], sources: ProjectSources) -> set[str]:
-    """Returns the variables that are used as a secret, directly or through another variable."""
+    """Returns the names of the variables whose values end up in a secret such as a password, directly or through
+    another variable.
+    """
     names = {inner.name for use in uses if use.is_secret for inner in use.nested()}
     for _, entry in reversed(list(env_entries(list(sources.env_files.values())))):
         if "$" in entry.text and not entry.is_literal:
@@ -139,7 +150,11 @@ class SecretMask:
 def describe_variables(
     uses: Sequence[VariableUse], values: ScopeValues, mask: SecretMask, shell: Mapping[str, str], folder: str
 ) -> tuple[tuple[Variable, ...], list[str]]:
-    """Returns the variables, and a warning for each that is not set. ``values`` are those that Compose reported."""
+    """Returns the variables that a Compose project uses, with their values and origins, and warnings about unset
+    variables.
+
+    ``values`` holds the variables' values as reported by ``docker compose config``.
+    """
     origins = {
         scope: {e.name: f"{_short(file.path, folder)}, line {e.line}" for file, e in env_entries(scope.env_files)}
         for scope in values

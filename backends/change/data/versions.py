@@ -16,7 +16,7 @@ from backends.change.service.references import CONFIGS, SECRETS
 from backends.change.service.requests import ServiceUpdate
 from backends.change.spec import Spec, nested
 
-#: A name whose last part is a number, with or without ``v``.
+#: A name that ends in a version number, such as ``web_3`` or ``web_v3``.
 _NUMBERED = re.compile(r"((?:.*[-_.])?v?)(\d+)")
 
 

@@ -14,7 +14,7 @@ _CHOICES = {
     "sharing": ("none", "readonly", "onewriter", "all"),
     "type": ("block", "mount"),
 }
-#: Flags that make a volume a cluster volume; the others only add details.
+#: Any of these flags makes the volume a cluster volume. The other cluster flags have no effect on their own.
 _TRIGGER_FLAGS = (*_CHOICES, "group", "limit-bytes", "required-bytes")
 
 

@@ -132,8 +132,8 @@ def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) 
     volume = find_volume(snapshot, request.names[0]) if len(request.names) == 1 else None
     if volume is None or (volume.driver == "local" and not volume.options):
         return Undo(note="none: the data is deleted")
-    # Data behind a driver or a mount outlives the volume.
-    return Undo(recreate_volume_request(volume), "data returns only if the volume driver kept it")
+    # With another driver, or with mount options such as NFS, the data may survive the removal of the volume.
+    return Undo(recreate_volume_request(volume), "the data is restored only if the volume driver kept it")
 
 
 def recreate_volume_request(volume: Volume) -> VolumeCreate:
