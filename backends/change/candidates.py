@@ -87,8 +87,8 @@ def _networks(context: CompletionContext) -> Iterator[Candidate]:
     The ingress network is left out.
     """
     snapshot = context.snapshot
-    mine = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
-    return _sorted({n.name: _network(n) for n in mine if not n.ingress})
+    visible = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
+    return _sorted({n.name: _network(n) for n in visible if not n.ingress})
 
 
 def service_networks(context: CompletionContext) -> Iterator[Candidate]:
@@ -118,8 +118,8 @@ def _services(context: CompletionContext) -> Iterator[Candidate]:
 
 def _containers(context: CompletionContext) -> Iterator[Candidate]:
     snapshot = context.snapshot
-    mine = (c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id))
-    return _sorted({c.name: c.state for c in mine})
+    visible = (c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id))
+    return _sorted({c.name: c.state for c in visible})
 
 
 def _nodes(context: CompletionContext) -> Iterator[Candidate]:

@@ -74,12 +74,12 @@ async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
 def prunable(objects: Sequence[Image | Volume], snapshot: Snapshot) -> list[Image | Volume]:
     """Returns the images or volumes that a prune with ``--all`` would select. Raises ``BadCommand``."""
     chosen: set[str] = set()
-    for node_id in {thing.node_id for thing in objects if isinstance(thing, Image)}:
+    for node_id in {obj.node_id for obj in objects if isinstance(obj, Image)}:
         chosen |= _prunable_images(seen_from(snapshot, node_id))
-    if volumes := [thing for thing in objects if isinstance(thing, Volume)]:
+    if volumes := [obj for obj in objects if isinstance(obj, Volume)]:
         matches = with_default_filters(VolumePrune(), os.environ).validate(snapshot).matches
         chosen |= {volume.id for volume in volumes if matches(volume) and not prune_exemption(volume)}
-    return [thing for thing in objects if thing.id in chosen and not relations(snapshot).users(thing.key)]
+    return [obj for obj in objects if obj.id in chosen and not relations(snapshot).users(obj.key)]
 
 
 def _prunable_images(snapshot: Snapshot) -> set[str]:

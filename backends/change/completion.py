@@ -87,7 +87,7 @@ def complete(text: str, cursor: int, context: CompletionContext) -> Completion:
 def _subject(words: Sequence[str], snapshot: Snapshot) -> Service | Node | None:
     """Returns the service or node that the command refers to."""
     objects: Iterable[Service | Node] = (snapshot.services if "service" in words[:3] else snapshot.nodes).values()
-    return next((thing for thing in objects if thing.name in words[2:] or thing.id in words[2:]), None)
+    return next((obj for obj in objects if obj.name in words[2:] or obj.id in words[2:]), None)
 
 
 def _words(head: str) -> tuple[Word, ...] | None:

@@ -35,17 +35,17 @@ def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
     An image's tags and digests all count as its names.
     """
     candidates, names = list(objects), {text, with_tag(text)}
-    matches = [thing for thing in candidates if thing.id == text]
+    matches = [obj for obj in candidates if obj.id == text]
     matches = matches or [
-        thing
-        for thing in candidates
+        obj
+        for obj in candidates
         if (
-            not names.isdisjoint((thing.image_id, *thing.tags, *thing.digests))
-            if isinstance(thing, Image)
-            else thing.name == text
+            not names.isdisjoint((obj.image_id, *obj.tags, *obj.digests))
+            if isinstance(obj, Image)
+            else obj.name == text
         )
     ]
-    return matches or [thing for thing in candidates if len(text) >= MIN_ID_PREFIX and _own_id(thing).startswith(text)]
+    return matches or [obj for obj in candidates if len(text) >= MIN_ID_PREFIX and _own_id(obj).startswith(text)]
 
 
 def _own_id(obj: Findable) -> str:
@@ -67,7 +67,7 @@ def matching(snapshot: Snapshot, kind: Kind, text: str) -> Sequence[Findable]:
     matches: list[Findable] = _named(getattr(snapshot, f"{kind}s").values(), text)
     if kind is Kind.CONFIG and not matches:
         return _named(snapshot.own_configs.values(), text)
-    own = [thing for thing in matches if getattr(thing, "node_id", "") in ("", snapshot.node_id)]
+    own = [obj for obj in matches if getattr(obj, "node_id", "") in ("", snapshot.node_id)]
     return own or matches
 
 
@@ -119,7 +119,7 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
     article = "an" if kind is Kind.IMAGE else "a"
     for name in names:
         matches = _named(getattr(snapshot, f"{kind}s").values(), name)
-        nodes = {getattr(thing, "node_id", "") for thing in matches}
+        nodes = {getattr(obj, "node_id", "") for obj in matches}
         hosts = sorted(snapshot.nodes[id].name if id in snapshot.nodes else id[:12] for id in nodes)
         if len(nodes) > 1:
             hint = f"choose one with --node {hosts[0]}, or select it in the list"
@@ -128,8 +128,8 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
             return None
         # IDs and task names are unique. As in docker, an object on the connected engine takes precedence.
         own = snapshot.node_id in nodes
-        sure = own or any(thing.name != name or getattr(thing, "task_id", "") for thing in matches)
-        if unlisted and not sure:
+        is_certain = own or any(obj.name != name or getattr(obj, "task_id", "") for obj in matches)
+        if unlisted and not is_certain:
             hint = (
                 f"use --node {hosts[0]} for the {kind} on that node" if hosts else "check the connection and the name"
             )
@@ -149,7 +149,7 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
         message = f"{len(several)} {kind}s are named {text}" if named else f"{len(several)} IDs start with {text}"
         ids = " or ".join(f"{item.id[:12]} ({_distinguishing_detail(item, snapshot)})" for item in several[:4])
         return error(f"{message}.", flag, f"use the ID: {ids}")
-    if _belongs_to_link(snapshot, kind, text):
+    if _belongs_to_relay(snapshot, kind, text):
         hint = "stop the relay from the dnet-tui session that started it, or use the docker CLI"
         message = f"{kind} {text} belongs to a relay service (dnet-tui's temporary node access) and is removed with it."
         return error(message, flag, hint)
@@ -162,7 +162,7 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
     return Diagnostic(message, flag, suggestion=did_you_mean(text, known), miss=miss)
 
 
-def _belongs_to_link(snapshot: Snapshot, kind: Kind, text: str) -> bool:
+def _belongs_to_relay(snapshot: Snapshot, kind: Kind, text: str) -> bool:
     """Returns whether ``text`` names a service, network, config or container of dnet-tui's relay service.
 
     The relay service is a temporary swarm service that dnet-tui starts to reach nodes without SSH. Its objects are
@@ -170,10 +170,10 @@ def _belongs_to_link(snapshot: Snapshot, kind: Kind, text: str) -> bool:
     """
     relays = snapshot.relays.values()
     if kind is Kind.SERVICE:
-        return any(text == one.name or (len(text) >= MIN_ID_PREFIX and one.id.startswith(text)) for one in relays)
+        return any(text == relay.name or (len(text) >= MIN_ID_PREFIX and relay.id.startswith(text)) for relay in relays)
     if kind is Kind.NETWORK:
         return bool(_named(snapshot.relay_networks.values(), text))
-    return kind in (Kind.CONFIG, Kind.CONTAINER) and any(text.startswith(NAME_PREFIX + one.run) for one in relays)
+    return kind in (Kind.CONFIG, Kind.CONTAINER) and any(text.startswith(NAME_PREFIX + relay.run) for relay in relays)
 
 
 def unknown(names: Iterable[str], snapshot: Snapshot, kind: Kind) -> Iterator[Diagnostic]:

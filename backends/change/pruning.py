@@ -169,9 +169,9 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
     The engine accepts any label, so a typo would remove the objects that the user meant to keep.
     """
     labels = [
-        thing.labels
-        for thing in (getattr(snapshot, f"{request.kind}s").values() if request.kind is not None else ())
-        if thing.node_id in ("", snapshot.node_id) or (isinstance(thing, Network) and thing.is_swarm)
+        obj.labels
+        for obj in (getattr(snapshot, f"{request.kind}s").values() if request.kind is not None else ())
+        if obj.node_id in ("", snapshot.node_id) or (isinstance(obj, Network) and obj.is_swarm)
     ]
     if not labels or any(has_label(own, label) for own in labels):
         return

@@ -35,35 +35,35 @@ def choose_files(
     If ``files`` or ``env_files`` is empty, the defaults of ``docker compose`` are used. Later env files override
     earlier ones.
     """
-    here = env.absolute(".")
+    cwd = env.absolute(".")
     paths = tuple(_absolute(path, env) for path in files)
     is_discovered = not paths
     if paths and not env_files and "COMPOSE_FILE" not in env.environ:
         # The deploy form passes automatically found files as if the user had named them. If COMPOSE_FILE in ./.env
         # selected these files, that .env must still be loaded.
         with suppress(BadCommand):
-            values = estimated_values(_env_files((), [here], env), env.environ)
+            values = estimated_values(_env_files((), [cwd], env), env.environ)
             is_discovered = "COMPOSE_FILE" in values and _default_files(values, env) == paths
-    nearby = _env_files(env_files, [here], env) if is_discovered else ()
-    paths = paths or _default_files(estimated_values(nearby, env.environ), env)
+    cwd_env_files = _env_files(env_files, [cwd], env) if is_discovered else ()
+    paths = paths or _default_files(estimated_values(cwd_env_files, env.environ), env)
     if not paths:
-        others = sorted(path.name for path in Path(here).glob("*.y*ml"))
+        others = sorted(path.name for path in Path(cwd).glob("*.y*ml"))
         fix = f"specify the file, as in -c {others[0] if others else 'stack.yml'}"
         raise refuse(
-            f"There is no compose.yaml or docker-compose.yml in {here} or its parent directories", "compose-file", fix
+            f"There is no compose.yaml or docker-compose.yml in {cwd} or its parent directories", "compose-file", fix
         )
-    folder = next((os.path.dirname(path) for path in paths if path != "-"), here)
-    if is_discovered and (folder == here or env_files):
-        return paths, folder, nearby
-    return paths, folder, _env_files(env_files, [folder, here] if is_discovered else [folder], env)
+    folder = next((os.path.dirname(path) for path in paths if path != "-"), cwd)
+    if is_discovered and (folder == cwd or env_files):
+        return paths, folder, cwd_env_files
+    return paths, folder, _env_files(env_files, [folder, cwd] if is_discovered else [folder], env)
 
 
 def _default_files(values: Mapping[str, str], env: CommandEnvironment) -> tuple[str, ...]:
     if named := values.get("COMPOSE_FILE"):
         paths = named.split(values.get("COMPOSE_PATH_SEPARATOR") or os.pathsep)
         return tuple(_absolute(path, env) for path in paths if path)
-    here = Path(env.absolute("."))
-    for folder in (here, *here.parents):
+    cwd = Path(env.absolute("."))
+    for folder in (cwd, *cwd.parents):
         main, override = (
             [str(folder / name) for name in names if os.path.exists(folder / name)][:1]
             for names in (_NAMES, _OVERRIDES)

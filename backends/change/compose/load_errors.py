@@ -131,9 +131,9 @@ def _required(name: str, sources: ProjectSources, uses: Sequence[VariableUse]) -
     for use in uses:
         for inner in use.nested():
             if inner.name == name and inner.operator.endswith("?"):
-                how = "empty" if name in use.source.scope.estimates else "not set"
+                state = "empty" if name in use.source.scope.estimates else "not set"
                 reason = f": {redacted_text(inner.argument)[:_MAX_SHOWN]}" if inner.argument else ""
-                yield _error(f"{name} is required, but {how}{reason}", fix, use.position)
+                yield _error(f"{name} is required, but {state}{reason}", fix, use.position)
     for file, entry in env_entries(list(sources.env_files.values())):
         if any(inner.name == name and inner.operator.endswith("?") for inner in nested_substitutions(entry.text)):
             yield FlagError(

@@ -138,7 +138,7 @@ class ProjectSources:
         paths = [
             path
             for node, path in self._paths(source, entries(member(entry, "env_file")))
-            if self._fits(source, node, path)
+            if self._can_read(source, node, path)
         ]
         if member(entry, "env_file") is None and is_env_file(default := os.path.join(folder, ".env")):
             paths = [default]
@@ -148,7 +148,7 @@ class ProjectSources:
         for node, path in files:
             if path in chain:
                 raise source.refusal(node, f"{node.value} includes itself", "remove this entry")
-            if self._fits(source, node, path):
+            if self._can_read(source, node, path):
                 self._add(self._parse(path, self._env.file(path, "compose-file"), folder, scope), (*chain, path))
 
     def _follow_services(self, source: YamlSource) -> None:
@@ -159,8 +159,8 @@ class ProjectSources:
             ):
                 is_optional = text_of(member(entry, "required")).lower() == "false"
                 for node, path in self._paths(source, [member(entry, "path") or entry]):
-                    is_there = (os.path.exists(path) or not is_optional) and self._fits(source, node, path)
-                    if is_there and text_of(member(entry, "format")) != "raw" and path not in self.env_files:
+                    is_readable = (os.path.exists(path) or not is_optional) and self._can_read(source, node, path)
+                    if is_readable and text_of(member(entry, "format")) != "raw" and path not in self.env_files:
                         estimated_values([self._env_file(path)], source.scope.estimates)
             if "extends" in keys:
                 extends = keys["extends"][1]
@@ -173,7 +173,7 @@ class ProjectSources:
     def _extended(self, source: YamlSource, file: yaml.Node) -> YamlSource | None:
         for node, path in self._paths(source, [file]):
             key = path, source.scope
-            if key not in self.extended and self._fits(source, node, path):
+            if key not in self.extended and self._can_read(source, node, path):
                 content = self._env.file(path, "compose-file")
                 self.extended[key] = self._parse(path, content, os.path.dirname(path), source.scope)[-1]
                 self._follow_services(self.extended[key])
@@ -194,7 +194,7 @@ class ProjectSources:
             elif text and "\0" not in text:
                 yield node, os.path.normpath(os.path.join(source.folder, folders.expand(text, self._env.environ)))
 
-    def _fits(self, source: YamlSource, node: yaml.Node, path: str) -> bool:
+    def _can_read(self, source: YamlSource, node: yaml.Node, path: str) -> bool:
         """Returns whether ``path`` is a readable regular file.
 
         Raises ``BadCommand`` if the file is too large, or is a device or pipe, which could block or supply endless
