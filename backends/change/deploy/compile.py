@@ -29,7 +29,10 @@ from backends.state.wording import listing
 
 
 async def load(request: ComposeDeploy, env: CommandEnvironment) -> ComposeDeploy:
-    """Returns the request with its project loaded, its stack named and its paths absolute."""
+    """Loads the Compose files of a ``dnet-tui deploy`` command.
+
+    Returns a copy of ``request`` with the loaded project, the stack's name and absolute file paths filled in.
+    """
     options = request.options
     files, env_files = options.values("compose-file"), options.values("env-file")
     project = await load_project(files, env_files, options.values("profile"), request.name, env)
@@ -46,7 +49,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     file, locate = await asyncio.to_thread(translate, project, env), partial(_located, project)
     services = as_object(project.model.get("services"))
     images = {str(service.get("image")) for service in services.values()}
-    # The revisions are read first, so that a deploy that ends while this one is planned is noticed.
+    # Read the revisions first, so that a concurrent deploy that finishes during planning is detected later.
     revisions = await read_revisions(recorder.engine, request.name)
     responder = await intercept(request, recorder, env, ("-",), file.text.encode(), locate, images)
     for call in responder.writes:
@@ -68,7 +71,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     if recorder.stack.number and (old := rotation.unneeded(kept, await list_objects(recorder.engine, "services"))):
         recorder.housekeeping += old
         names = [f"{effect.kind} {effect.name}" for step in old for effect in step.effects]
-        facts.append(("removes", f"{listing(names, len(names))}, which no kept revision needs"))
+        facts.append(("removes", f"{listing(names, len(names))}, which no service or saved revision uses"))
     recorder.warnings += project.warnings
     notes = (*project.notes, *file.notes)
 
@@ -88,7 +91,9 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
 
 
 def _located(project: LoadedProject, message: str, key: str = "") -> FlagError:
-    """Converts an error message of the docker CLI or the engine to an error at its place in the user's files."""
+    """Converts an error message from the docker CLI or the engine to an error that points at the relevant line of the
+    user's Compose files.
+    """
     error = locate_cli_error(message, ())
     words = [word.strip('":,') for word in re.sub(r".*(secret|config) not found:", r"\1", error.message).split()]
     path: tuple[str | int, ...] = ()

@@ -38,7 +38,11 @@ async def _read(recorder: Recorder, stack: str) -> StackState:
 def _update_all(
     recorder: Recorder, state: StackState, change: Callable[[Spec], Spec], order: DependsOn, awaited: Collection[str]
 ) -> None:
-    """Jobs are left out, because any update would run them again."""
+    """Queues an update for each of the stack's services whose spec the function ``change`` modifies, in dependency
+    order.
+
+    Jobs are skipped, because any update would run them again.
+    """
     for name, service in sorted(state.services.items()):
         if not is_job(service["Spec"]) and (after := change(service["Spec"])) != service["Spec"]:
             recorder.update("service", service, after, name)
@@ -46,7 +50,11 @@ def _update_all(
 
 
 def _order(recorder: Recorder, depends_on: DependsOn, awaited: Collection[str]) -> None:
-    """Orders the writes. They wait only for each other, since no other service is watched."""
+    """Sorts the service updates queued in ``recorder`` according to ``depends_on``.
+
+    An update waits only for services that this command also updates, because dnet-tui does not follow the progress of
+    the others.
+    """
     steps = in_dependency_order(recorder.steps, depends_on, awaited)
     written = {nested(step.body, "Name") for step in steps}
     recorder.steps = [
@@ -79,7 +87,9 @@ def _forced(spec: Spec) -> Spec:
 async def with_full_names(
     request: StackImageUpdate, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
 ) -> tuple[StackImageUpdate, Snapshot]:
-    """Adds the stack's prefix to the service names that lack it."""
+    """Expands the short service names in a ``dnet-tui update-images`` command: ``web`` becomes ``shop_web`` in the
+    stack ``shop``.
+    """
     own = {service.name for service in snapshot.services.values() if service.stack == request.name}
     names = (
         f"{request.name}_{name}" if f"{request.name}_{name}" in own and name not in own else name
@@ -89,7 +99,9 @@ async def with_full_names(
 
 
 async def update_images(request: StackImageUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Pins each service to the digest that its tag has now."""
+    """Plans ``dnet-tui update-images``: looks up each service's image tag in its registry, and queues an update if the
+    tag now points to a different digest.
+    """
     state = await _read(recorder, request.name)
     names = request.services
     for name in names:

@@ -1,6 +1,7 @@
-"""Checks, before a deploy writes anything, what the engine would find only when it starts the tasks.
+"""Checks a planned deploy for problems that Swarm would report only when it starts the tasks, such as a missing image
+or bind mount source.
 
-A deploy is refused only if a service is certain not to run. Anything less is a warning.
+The deploy is refused only if a service is certain not to run. All other problems are warnings.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from backends.state.wording import listing, short_image, size
 
 #: A problem, and the path of its key below the service's entry in the Compose file.
 _Located = tuple[Diagnostic, tuple[str | int, ...]]
-#: The scheduler's tests whose failure does not rule a node out permanently.
+#: Placement checks that a node may fail now but pass later.
 _TEMPORARY = ("up", "availability", "plugins")
 
 
@@ -36,7 +37,7 @@ class _PlannedService:
     spec: Spec
     before: Spec | None
     where: Placement
-    """Where its tasks could run if the nodes had no other tasks."""
+    """The nodes on which the service's tasks could run, ignoring the resources that other tasks have reserved."""
 
     @property
     def service(self) -> Service:
@@ -57,12 +58,17 @@ class _PlannedService:
 
     @property
     def sizes(self) -> set[str]:
-        """The names of the scheduler's tests of a node's capacity."""
+        """The names of the placement checks that concern a node's capacity: ``cpu``, ``memory`` and any generic
+        resources that the service reserves.
+        """
         return {"cpu", "memory", *(kind for kind, _ in self.service.resources.reserve_generic)}
 
     @property
     def failures(self) -> list[tuple[Node, set[str]]]:
-        """Each node, with the tests that it fails permanently."""
+        """Each node, with the names of the placement checks that it fails for this service, such as ``memory``.
+
+        Checks that may pass later are left out, such as whether the node is up.
+        """
         return [
             (v.node, {t.name for t in v.tests if t.passed is False and t.name not in _TEMPORARY})
             for v in self.where.nodes
@@ -70,20 +76,30 @@ class _PlannedService:
 
     @property
     def candidates(self) -> list[Node]:
-        """The nodes that can run it now or may do so later. The size of a node that is down may be out of date."""
+        """The nodes that can run the service now, or may be able to later.
+
+        This includes a node that is down and seems too small, because its reported CPUs and memory may be out of date.
+        """
         return [
             node for node, failed in self.failures if not failed or (failed <= self.sizes and node.state != "ready")
         ]
 
     @property
     def binds(self) -> dict[str, int]:
-        """The index of the mount for each bind source, except those that differ from task to task."""
+        """Maps the host path of each of the service's bind mounts to its index in ``mounts``.
+
+        Paths with a template such as ``{{.Task.Slot}}`` are left out, since they differ from task to task.
+        """
         sources = ((mount.get("Source", ""), n) for n, mount in enumerate(self.mounts) if mount.get("Type") == "bind")
         return {source: index for source, index in sources if "{{" not in source}
 
 
 async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Returns the deploy with added warnings. Raises ``BadCommand`` with every reason why a service cannot run."""
+    """Checks that the services of a planned deploy can run: their placement, images, bind mounts and ports.
+
+    Returns ``compiled`` with warnings added for possible problems. If a service is certain not to run, raises a
+    ``BadCommand`` that lists every reason.
+    """
     services = _planned_services(compiled, inspector.snapshot)
     resolves = compiled.request.options.text("resolve-image") != "never"
     needs: dict[str, set[Need]] = {}
@@ -93,7 +109,8 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
         for node in each.where.fitting if wanted else ():
             needs.setdefault(node.id, set()).update(wanted)
     results = await query_nodes(needs, inspector)
-    # The registry has failed once, perhaps slowly. It is queried for the reason only if a node may have to pull.
+    # The registry lookup of these images has already failed, perhaps slowly. Repeat it to learn why only if some node
+    # may have to pull the image.
     images = sorted(
         {n.name for id in needs for n in needs[id] if n.kind == "image" and not results.get((id, n))},
     )
@@ -122,7 +139,7 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
 
 
 def _planned_services(compiled: Compiled, snapshot: Snapshot) -> list[_PlannedService]:
-    """Returns the created and changed services, except those that are scaled to 0."""
+    """Returns the services that a deploy creates or changes, except those with 0 replicas."""
     specs: list[tuple[Spec, Spec | None]] = [
         (as_object(step.body), None) for step in compiled.writes if step.path == "/services/create"
     ]
@@ -137,7 +154,9 @@ def _planned_services(compiled: Compiled, snapshot: Snapshot) -> list[_PlannedSe
 
 
 def _values(planned: _PlannedService) -> Iterator[_Located]:
-    """Yields the values that the engine stores, but with which no task starts."""
+    """Yields errors for settings that the engine accepts but that keep every task from starting: a relative mount
+    target, or a port above 65535.
+    """
     for index, mount in enumerate(planned.mounts):
         target = str(mount.get("Target", ""))
         if not target.startswith(("/", "{{")) and all(node.os == "linux" for node in planned.where.fitting):
@@ -221,16 +240,19 @@ def _image(
 
 
 def _lacking(need: Need, nodes: Sequence[Node], results: NodeResults) -> list[str]:
-    """Returns the names of the nodes that are known not to have something."""
+    """Returns the names of the nodes that reported that they do not have the image or bind mount source ``need``."""
     return [node.name for node in nodes if results.get((node.id, need)) is False]
 
 
 def _unchecked(needs: Mapping[str, set[Need]], results: NodeResults, snapshot: Snapshot) -> Iterator[str]:
-    """Yields one warning for each group of nodes that gave no result for the same things."""
+    """Yields warnings about nodes that could not be checked for the images and bind mount sources that a deploy needs.
+
+    Nodes with the same unchecked items share one warning.
+    """
     groups: dict[tuple[Need, ...], list[str]] = {}
     for id, wanted in needs.items():
         if unknown := tuple(sorted(need for need in wanted if (id, need) not in results)):
             groups.setdefault(unknown, []).append(snapshot.node_name(id))
     for unknown, names in groups.items():
         things = [f"image {short_image(n.name)}" if n.kind == "image" else f"bind source {n.name}" for n in unknown]
-        yield f"Not checked on {listing(sorted(names))}: {listing(things)}. That needs SSH or --via-swarm."
+        yield f"Not checked on {listing(sorted(names))}: {listing(things)}. The check needs SSH or --via-swarm."

@@ -1,4 +1,6 @@
-"""Checks whether nodes have a path or an image, and why an image cannot be pulled. Changes nothing."""
+"""Checks before a deploy whether nodes have the required images and bind mount sources, and why an image cannot be
+pulled. It changes nothing.
+"""
 
 from __future__ import annotations
 
@@ -27,14 +29,16 @@ _PER_NODE = 4
 
 
 class Need(NamedTuple):
-    """A bind source or an image that a task needs on its node."""
+    """An image, or the host path of a bind mount, that a task needs on its node."""
 
     kind: Literal["bind", "image"]
     name: str
 
 
 NodeResults = Mapping[tuple[str, Need], bool]
-"""Whether a node, given by its ID, has something. The entry is missing if the node did not report it."""
+"""Maps (node ID, required image or host path) to whether the node has it. There is no entry if the node could not be
+checked.
+"""
 
 
 class RegistryResult(Enum):
@@ -42,12 +46,17 @@ class RegistryResult(Enum):
     MISSING = auto()
     DENIED = auto()
     NEEDS_LOGIN = auto()
-    """Found, but only with the user's credentials, which the deploy does not send."""
+    """The image exists, but pulling it requires the user's registry credentials, and the deploy lacks
+    ``--with-registry-auth``.
+    """
     UNKNOWN = auto()
 
 
 async def query_nodes(needs: Mapping[str, Collection[Need]], inspector: Inspector) -> NodeResults:
-    """Queries all nodes at once, and returns the results that arrive within ``NODE_TIMEOUT``."""
+    """Checks concurrently whether each node has the images and bind mount sources that ``needs`` lists for it.
+
+    Results that do not arrive within ``NODE_TIMEOUT`` are omitted.
+    """
     results: dict[tuple[str, Need], bool] = {}
 
     async def work(node_id: str, pending: list[Need]) -> None:
@@ -59,14 +68,17 @@ async def query_nodes(needs: Mapping[str, Collection[Need]], inspector: Inspecto
 
     queues = {id: list(wanted) for id, wanted in needs.items()}
     with suppress(TimeoutError):
-        # The margin lets the inspector record an unresponsive node, so that the plan does not wait for it again.
+        # The extra 0.1 s lets ``inspector`` time out first and remember the node, so it is not waited for again.
         async with asyncio.timeout(NODE_TIMEOUT + 0.1):
             await asyncio.gather(*(work(id, queue) for id, queue in queues.items() for _ in range(_PER_NODE)))
     return results
 
 
 async def _has(node_id: str, need: Need, inspector: Inspector) -> bool | None:
-    """Returns ``None`` if the engine's response proves nothing. Raises ``BackendError`` if there is no response."""
+    """Returns whether a node has the image or bind mount source ``need``, or ``None`` if the response is inconclusive.
+
+    Raises ``BackendError`` if the node's engine does not respond.
+    """
     try:
         if need.kind == "image":
             return await inspector.read(f"/images/{image_segments(need.name)}/json", node_id) is not None
@@ -83,7 +95,12 @@ async def _has(node_id: str, need: Need, inspector: Inspector) -> bool | None:
 
 
 async def query_registry(image: str, engine: Lookup, sends_login: bool) -> RegistryResult:
-    """Looks up an image as the nodes will: with the user's credentials only if the deploy sends them."""
+    """Asks an image's registry whether the nodes will be able to pull the image.
+
+    ``sends_login`` says whether the deploy passes the user's registry credentials to the nodes
+    (``--with-registry-auth``). If it does not and anonymous access is denied, the credentials are tried too, to see
+    whether that flag would help.
+    """
     result = RegistryResult.DENIED if sends_login else await _lookup(image, engine, ANONYMOUS)
     if result is not RegistryResult.DENIED:
         return result

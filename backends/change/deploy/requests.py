@@ -17,7 +17,7 @@ if TYPE_CHECKING:  # it loads the YAML library
 #: How long a service waits for its dependencies by default, in nanoseconds.
 WAIT_TIMEOUT = 30 * 60 * 10**9
 
-_DETACH = detach_flag("Exit once everything is sent, without waiting for the last services")
+_DETACH = detach_flag("Exit once all updates are sent, without waiting for them to converge")
 _WAIT = Flag(
     "wait-timeout",
     types.NON_NEGATIVE_DURATION,
@@ -59,16 +59,21 @@ class ComposeDeploy(StackDeploy):
             _ROLLBACK_ON_FAILURE,
             replace(StackDeploy.flags["resolve-image"], section=Section.SENDING),
             _AUTH,
-            Flag("reset-rotated", types.BOOL, "Undo rotations of secrets and configs made by hand", Section.SENDING),
+            Flag(
+                "reset-rotated",
+                types.BOOL,
+                "Revert manually rotated secrets and configs to the file's versions",
+                Section.SENDING,
+            ),
             Flag("skip-checks", types.BOOL, "Do not check placement, images and bind mounts", Section.SENDING),
             _WAIT,
             _DETACH,
         )
     )
     name: str = ""
-    """Empty for the name of the Compose project."""
+    """The stack's name; empty to use the name of the Compose project."""
     project: LoadedProject | None = field(default=None, compare=False, repr=False)
-    """The loaded files. It is set while the command is planned."""
+    """The parsed Compose files; ``None`` until they are loaded to plan the command."""
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -85,7 +90,7 @@ class StackRollback(SingleTargetRequest):
     flags = FlagTable((_AUTH, _WAIT, _DETACH))
     argument_fields: ClassVar[tuple[str, ...]] = ("name", "revision")
     revision: str = ""
-    """The revision's number; empty for ``StackState.default_target``."""
+    """Number of the stack revision to restore; empty to let ``StackState.default_target`` choose one."""
     stopped: frozenset[str] = frozenset()
     """Names of the services to leave stopped."""
 
@@ -120,7 +125,7 @@ class StackImageUpdate(SingleTargetRequest):
     syntax = "dnet-tui update-images STACK [SERVICE...]"
     flags = FlagTable((_ROLLBACK_ON_FAILURE, _AUTH, _WAIT, _DETACH))
     services: tuple[str, ...] = ()
-    """Names with or without the stack's prefix; empty for all services."""
+    """The services to update, named with or without the stack's prefix; empty for all of the stack's services."""
 
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:

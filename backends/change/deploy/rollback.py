@@ -1,4 +1,4 @@
-"""Plans ``dnet-tui rollback``: makes a stack's services match one of its revisions."""
+"""Plans ``dnet-tui rollback``, which restores a stack's services to a revision that was saved by an earlier deploy."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ from backends.state.wording import listing
 
 
 def chosen_revision(state: StackState, number: str) -> Revision:
-    """Returns the revision with this number, or the default target if there is none. Raises ``BadCommand``."""
+    """Returns the stack revision to roll back to: the one numbered ``number``, or the default if ``number`` is empty.
+
+    Raises ``BadCommand`` if there is no such revision, or if it cannot be read.
+    """
     if not state.revisions:
         if not state.services:
             raise refuse(f"Nothing found in stack: {state.name}", "STACK", "use the name of a stack")
@@ -45,13 +48,18 @@ def chosen_revision(state: StackState, number: str) -> Revision:
 async def with_revision(
     request: StackRollback, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
 ) -> tuple[StackRollback, Snapshot]:
-    """Fills in the revision's number, so that the command means the same when it is run again."""
+    """Adds the default revision number to a ``dnet-tui rollback`` command that has none, so that repeating the command
+    later restores the same revision.
+    """
     revision = request.revision or str(chosen_revision(await read_stack(engine, request.name), "").number)
     return replace(request, revision=revision), snapshot
 
 
 async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvironment) -> None:
-    """A job runs again only if its spec differs, and no service waits for it."""
+    """Queues the API requests that restore a stack's services to a saved revision.
+
+    Unlike in a deploy, a job runs again only if its spec changes, and other services do not wait for it to complete.
+    """
     state = await read_stack(recorder.engine, request.name)
     revision = chosen_revision(state, request.revision)
     recorded = copy.deepcopy(revision.data.services)
@@ -81,7 +89,11 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
 
 
 async def _resolve_references(recorder: Recorder, revision: Revision, specs: Mapping[str, Spec]) -> None:
-    """Points the specs at the secrets and configs that have the recorded names now. Raises ``BadCommand``."""
+    """Updates the secret and config IDs in the saved service ``specs``, by looking up each name in the swarm.
+
+    An ID changes if the secret or config has been recreated since the revision was saved; that adds a warning. Raises
+    ``BadCommand`` if one no longer exists.
+    """
     ids = {
         (noun, item["Spec"]["Name"]): item["ID"]
         for noun in ("Secret", "Config")
@@ -99,7 +111,10 @@ async def _resolve_references(recorder: Recorder, revision: Revision, specs: Map
 
 
 def _restore_networks(recorder: Recorder, state: StackState, revision: Revision) -> dict[str, str]:
-    """Queues the creation of the stack's missing networks. Returns the IDs of the swarm's networks by name."""
+    """Queues requests to recreate the stack networks that ``revision`` uses but that have since been removed.
+
+    Returns ``{name: ID}`` for the swarm networks that already exist.
+    """
     ids = {network["Name"]: network["Id"] for network in state.networks if network.get("Scope") == "swarm"}
     attached = (nested(spec, "TaskTemplate", "Networks") or () for spec in revision.data.services.values())
     existing = {*state.network_names.values(), *state.network_names}

@@ -1,7 +1,10 @@
-"""Gives a secret or config a new version when its content changes, and finds the versions that nothing needs.
+"""Rotates a stack's secrets and configs during ``dnet-tui deploy``, and finds the old versions that can be removed.
 
-The first version has the name from the Compose file, and later ones add ``_v2``, ``_v3`` and so on. Nothing is derived
-from the content. Instead, the engine is asked whether it has the same content: see ``Recorder.validate_update``.
+Swarm cannot change the content of a secret or config, so new content is stored under a new name. The first version has
+the name from the Compose file, and later ones add ``_v2``, ``_v3`` and so on.
+
+No hash of the content is stored. To find out whether a secret has changed, dnet-tui asks the engine to validate an
+update with the file's content: see ``Recorder.validate_update``.
 """
 
 from __future__ import annotations
@@ -19,34 +22,47 @@ from backends.change.stack.revisions import Revision, StackState, list_objects, 
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import STACK_LABEL
 
-#: Label of the second and later versions. Its value is the name of the first.
+#: Label on the second and later versions of a secret or config. Its value is the name of the first version.
 VERSION_OF = "dnet-tui.version-of"
-#: Label of the same versions. Its value is the version's own name, so that a copy by hand does not pass for one.
+#: Another label on those versions. Its value is the version's own name, so a manual copy, which inherits the labels
+#: under another name, is not mistaken for a version that dnet-tui created.
 _VERSION = "dnet-tui.version"
 _MAX_NAME = 64
 
 _Named = tuple[str, str]
-"""``Secret`` or ``Config``, and a name."""
+"""Identifies a secret or config as (kind, name), where the kind is ``"Secret"`` or ``"Config"``."""
 
 
 @dataclass
 class Rotation:
-    """Rewrites the docker CLI's requests for one deploy, so that they create and use the right versions."""
+    """Rotates secrets and configs for one deploy, by rewriting the API requests that the docker CLI produced.
+
+    A secret or config whose content has changed is created under a new name, such as ``password_v2``, and the services
+    are switched to it.
+    """
 
     recorder: Recorder
     state: StackState
     keeps_manual: bool
-    """True to keep the versions that were put in place by hand, as long as the file's content is unchanged."""
+    """True to leave a service on a secret or config that someone rotated manually, as long as the content that the
+    Compose file specifies has not changed. ``--reset-rotated`` turns this off.
+    """
     declared: dict[str, str] = field(default_factory=dict)
-    """See ``RevisionData.declared``."""
+    """For each place where a service mounts a secret or config, the name of the version that matches the Compose file.
+    It is saved as ``RevisionData.declared``.
+    """
     cautions: list[str] = field(default_factory=list)
     facts: list[tuple[str, str]] = field(default_factory=list)
     _existing: dict[_Named, Spec] = field(default_factory=dict)
     _chosen: dict[_Named, tuple[str, str]] = field(default_factory=dict)
-    """The name and ID of the version with the file's content, by the name in the file."""
+    """Maps each secret or config named in the Compose file to the (name, ID) of the version that has the wanted
+    content, such as ``password_v2``.
+    """
 
     async def rewrite(self, writes: Sequence[CliRequest]) -> list[CliRequest]:
-        """Raises ``BadCommand`` and ``BackendError``."""
+        """Returns the docker CLI's API requests, changed to create and mount new versions of the secrets and configs
+        whose content has changed. Raises ``BadCommand`` or ``BackendError``.
+        """
         for noun in ("Secret", "Config"):
             listed = await list_objects(self.recorder.engine, f"{noun.lower()}s")
             self._existing |= {(noun, item["Spec"]["Name"]): item for item in listed}
@@ -64,14 +80,23 @@ class Rotation:
         return result
 
     def _mounted(self, spec: Spec) -> Iterator[tuple[str, Spec, Spec]]:
-        """Yields the noun, the file's entry and the running service's entry (or ``{}``) for each reference."""
+        """Pairs each secret and config in the new service ``spec`` with what the running service mounts at the same
+        path.
+
+        Yields (``"Secret"`` or ``"Config"``, entry in ``spec``, entry in the running service's spec or ``{}``).
+        """
         running = nested(self.state.services.get(spec["Name"]), "Spec") or {}
         by_key = {reference_key("", noun, entry): entry for noun, entry in references(running)}
         for noun, entry in references(spec):
             yield noun, entry, by_key.get(reference_key("", noun, entry), {})
 
     async def _version(self, noun: str, call: CliRequest, specs: Sequence[Spec]) -> list[CliRequest]:
-        """Chooses the version for the file's content, and returns the request that it needs, if any."""
+        """Chooses the version of a secret or config to deploy, given the docker CLI's request ``call`` to create or
+        update it.
+
+        An existing version with the same content is reused; otherwise a new one, such as ``password_v2``, is created.
+        Returns a list with the request to send instead of ``call``, or an empty list if none is needed.
+        """
         body, kind = as_object(call.body), noun.lower()
         base = str(body["Name"])
         in_use = [
@@ -82,7 +107,8 @@ class Rotation:
         ]
         versions = [name for (each, name), item in self._existing.items() if each == noun and self._is_of(item, base)]
         declared = {*self.state.data.declared.values()}
-        # A version that was made by hand may have any name. One that the file named earlier is another object.
+        # A manually created version may have any name. But a name that an earlier Compose file declared belongs to a
+        # different secret or config.
         related = (name for name in in_use if name not in declared or versions or name.startswith(base))
         by_hand = [name for name in related if (noun, name) in self._existing]
         for name in dict.fromkeys((*sorted(versions, key=lambda name: name not in in_use), *by_hand)):
@@ -130,7 +156,10 @@ class Rotation:
                 return name
 
     def _rotations(self, specs: Sequence[Spec], named: set[_Named]) -> dict[_Named, dict[str, str]]:
-        """Returns the versions that were replaced by hand, each with its replacements by ``reference_key``."""
+        """Finds the secrets and configs that someone has manually replaced in the stack's running services.
+
+        Returns ``{(kind, original name): {mount: name of the replacement}}``, where ``mount`` is a ``reference_key``.
+        """
         in_file = {
             reference_key(spec["Name"], noun, e): e[f"{noun}Name"] for spec in specs for noun, e in references(spec)
         }
@@ -145,9 +174,10 @@ class Rotation:
         return replaced
 
     def _switch(self, spec: Spec, rotated: Mapping[_Named, Mapping[str, str]]) -> None:
-        """Points a service spec's references at the chosen versions, in place.
+        """Modifies the service ``spec`` in place, so that it mounts the right version of each secret and config.
 
-        A service that newly mounts a secret gets the version to which the others were rotated.
+        If a secret was rotated manually and that rotation is being kept, a service that mounts the secret for the first
+        time also gets the rotated version.
         """
         for noun, entry, running in self._mounted(spec):
             base, key = entry[f"{noun}Name"], reference_key(spec["Name"], noun, entry)
@@ -162,15 +192,18 @@ class Rotation:
                 # If the last version has been removed, there is no telling whether the file has changed.
                 if self.keeps_manual and (name == last or (noun, last) not in self._existing):
                     name, id = str(current), self._existing[noun, str(current)]["ID"]
-                    self.cautions.append(f"{subject}. That is kept: update the file, or undo it with --reset-rotated.")
+                    self.cautions.append(
+                        f"{subject}. This deploy keeps the rotation: update the file, or undo it with --reset-rotated."
+                    )
                 else:
                     self.cautions.append(f"{subject}. This deploy replaces it with {name}, as the file says.")
             entry.update({f"{noun}Name": name, f"{noun}ID": id})
 
     def _is_rotated(self, noun: str, current: str, last: str | None, base: str, named: set[_Named]) -> bool:
-        """Returns whether ``current`` has replaced the last deploy's version by hand.
+        """Returns whether a service mounts the secret or config ``current`` because someone rotated it manually.
 
-        A service may also be left on another version by a failed or killed deploy, or by a rollback of that service.
+        ``last`` is the version that the last deploy chose, if known. A difference from ``last`` is not enough: a failed
+        or interrupted deploy, or ``docker service rollback``, can also leave a service on another version.
         """
         if nested(self._existing.get((noun, current)), "Spec", "Labels", _VERSION) == current:
             return False
@@ -181,9 +214,10 @@ class Rotation:
         return bool(self._existing.get((noun, current), original)["CreatedAt"] > original["CreatedAt"])
 
     def unneeded(self, kept: Sequence[Revision], services: Iterable[Spec]) -> list[ApiCall]:
-        """Returns the requests that remove the versions that no kept revision and no service needs.
+        """Returns the API requests that remove old versions of the stack's rotated secrets and configs.
 
-        ``services`` holds the inspect data of all services of the swarm.
+        A version stays if a service uses it, or if one of the stack revisions in ``kept`` needs it for a rollback.
+        ``services`` holds the inspect JSON of all services in the swarm.
         """
         if any(revision.problem for revision in kept):
             return []

@@ -30,7 +30,7 @@ from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
 from backends.state.wording import listing
 
-#: For each command: its title, what it has done, and its result if there is nothing to do.
+#: For each command: its title, its success message, and its message if there is nothing to do.
 _TEXTS: dict[type[SingleTargetRequest], tuple[str, str, str]] = {
     StackRollback: ("Roll back {0} to revision {1}", "rolled back to revision {1}", "already matches revision {1}"),
     StackStop: ("Stop {0}", "stopped", "is already stopped"),
@@ -53,7 +53,7 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
         return PlanSummary(_text(request, 0), ())
     summary = plan.summary(_text(request, 0), request, snapshot, compiled, _text(request, 2))
     if isinstance(request, StackStop | StackStart):
-        # The label and the constraint of a stopped service are only the means.
+        # Show only the replica count. The label and constraint that mark a stopped service are implementation details.
         rows = (replace(row, values=tuple(v for v in row.values if v.label == "replicas")) for row in summary.services)
         summary = replace(summary, services=tuple(rows))
     jobs = sorted(each.name for each in snapshot.services.values() if each.stack == request.name and each.is_job)

@@ -37,7 +37,8 @@ class AtomicBatch(Batch):
     """A sequence of docker commands that is ready to send. If one fails, those already applied are undone."""
 
     changer: Changer
-    """Plans and sends those commands of the sequence that cannot be planned until the earlier ones have been applied.
+    """Used to plan and send the follow-up commands: those that undo a step or publish a service's ports again. They
+    cannot be planned until the earlier commands have been applied.
     """
 
     async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
@@ -50,7 +51,7 @@ class AtomicBatch(Batch):
         self.changer.require_writable()
         parts = [prepared for _, prepared in self.parts]
         with self.changer.operation(self.whole.plan.title, parts, request.last) as operation:
-            operation.keep = True  # in case it can be neither finished nor undone
+            operation.keep = True  # keep the progress file if the change ends up half done
             return await self._execute(request, operation, on_progress, on_accepted)
 
     async def _execute(
@@ -90,7 +91,7 @@ class AtomicBatch(Batch):
                 failed = replace(result, message=f"{_what(prepared)}: {result.message}")
                 break
         undone = await self._undo(applied, on_progress, on_accepted) if failed is not None else ""
-        # After a failure the same commands undo the pauses.
+        # The commands that restore the ports are the last steps on success. After a failure they count as undo steps.
         first = 0 if failed is not None else len(parts)
         trackers = [operation.part(first + number, undoes=failed is not None) for number in range(paused)]
         restore_errors = await self._restore_ports(
@@ -109,7 +110,9 @@ class AtomicBatch(Batch):
     async def _undo(
         self, applied: Sequence[tuple[Prepared, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Undoes the docker commands in ``applied``, last first. Returns a message on what was and was not undone."""
+        """Undoes the docker commands in ``applied``, in reverse order. Returns a message that lists what was and was
+        not undone.
+        """
         undone, left = [], []
         for prepared, tracker in reversed(applied):
             inverse = prepared.plan.undo.request
@@ -235,9 +238,11 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether a service's old tasks have stopped after a temporary update, such as removing its ports.
+    """Returns whether a temporary service update, such as removing the published ports, has gone far enough for the
+    next command to run.
 
-    Their replacements need not be running: the service may have been broken already.
+    It is enough that the service's old tasks have stopped. The new tasks need not be running, because the service may
+    have been broken already.
     """
     if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

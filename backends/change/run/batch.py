@@ -62,7 +62,9 @@ class Batch:
         return tuple(results)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns ``parts``, with each command set to record its progress in ``operation`` for crash recovery."""
+        """Returns the batch's docker commands, each set up to save its progress in ``operation``. The saved progress
+        allows the batch to be finished or undone after a crash.
+        """
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
     def record_unsent(self, ending: ChangeStatus) -> None:
@@ -112,10 +114,10 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Predicts the effects of several docker commands without running them. Returns errors if one is invalid.
+    """Plans several docker commands as one batch, without running them. Returns errors if a command is invalid.
 
-    By default, the prediction for each command includes the influence of all the other commands. With ``in_order``, it
-    includes only the influence of the commands before it.
+    By default, each command's effects are predicted as if all the other commands had already run. With ``in_order``,
+    only the commands before it are assumed to have run.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -153,7 +155,7 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
     if sum(any(effect.kind == "task" for effect in step.effects) for step in writes) < 2:
         return whole
     tasks = dict(whole.snapshot.tasks)
-    for part in parts:  # each has listed the tasks of its own services
+    for part in parts:  # each command has fetched fresh tasks only for the services that it affects
         ids = {target.id for target in part.compiled.targets} | {effect.id for effect in part.plan.effects}
         tasks |= {id: task for id, task in part.snapshot.tasks.items() if task.service_id in ids}
     snapshot = replace(whole.snapshot, tasks=tasks)

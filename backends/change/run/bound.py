@@ -39,9 +39,9 @@ class Prepared:
 
     plan: Plan
     snapshot: Snapshot
-    """The snapshot that the plan is based on, with the tasks from before the change."""
+    """The cluster state that the plan is based on. It includes the tasks from before the change."""
     entry: JournalEntry
-    """The journal entry in its initial state, before the change is sent."""
+    """The command's entry for the journal (the log of changes), as it is before the command is sent."""
     bound: Bound = field(default_factory=dict)
     """IDs of the target objects. The change applies to these even if their names are later reused."""
 
@@ -146,7 +146,7 @@ class BoundEngine:
         for (kind, name), id in self._bound.items():
             if (f"{kind}s", name) == (parsed.collection, parsed.name):
                 path = path.replace(f"/{kind}s/{segment(name)}", f"/{kind}s/{segment(id)}", 1)
-        # The container of ``network connect`` and ``disconnect`` is in the body.
+        # ``network connect`` and ``disconnect`` name the container in the request body, not in the path.
         container = body.get("Container") if isinstance(body, dict) else None
         if isinstance(body, dict) and isinstance(container, str) and (Kind.CONTAINER, container) in self._bound:
             body = {**body, "Container": self._bound[Kind.CONTAINER, container]}

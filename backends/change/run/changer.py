@@ -92,9 +92,9 @@ class Changer:
     clock: Clock = field(default_factory=SystemClock)
     """Clock used for sleeps and timeouts."""
     node_id: str = ""
-    """ID of the target node; empty for the node of the cluster's primary engine."""
+    """ID of the node on which the command runs; empty for the node whose engine dnet-tui is connected to."""
     node_engine: Engine | None = None
-    """The target node's engine; ``None`` if the target is the primary engine."""
+    """The engine of the node on which the command runs; ``None`` for the engine that dnet-tui is connected to."""
     everywhere: bool = False
     """True to query every node for its networks and containers before planning."""
     recent_snapshot: Snapshot | None = None
@@ -208,7 +208,9 @@ class Changer:
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` with the service and sibling tasks of each container that a command names."""
+        """Returns ``snapshot`` with fresh data on the services that own the containers named in a docker command,
+        including all tasks of those services.
+        """
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
         if not ids or not self.cluster.snapshot.is_manager or self.cluster.snapshot.manager_problem:
@@ -219,14 +221,14 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` with the tasks added that are needed to predict a docker command's side effects.
+        """Returns ``snapshot`` plus the tasks of other services that a docker command may affect indirectly.
 
         For example, removing one service frees memory, which may let another service's pending task start.
         """
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
             return snapshot
-        if not snapshot.is_manager:  # a worker's survey has listed neither
+        if not snapshot.is_manager:  # a snapshot taken on a worker has no nodes or services
             nodes, services = await asyncio.gather(manager.list(Kind.NODE), manager.list(Kind.SERVICE))
             snapshot = replace(
                 snapshot,
@@ -281,10 +283,11 @@ class Changer:
         expected: Collection[Key],
         alongside: Sequence[Request] = (),
     ) -> Prepared | tuple[FlagError, ...]:
-        """Builds a docker command's preview and API requests without running it, or returns its errors.
+        """Builds a docker command's preview and API requests without running it. Returns errors if the command is
+        invalid.
 
-        ``expected`` lists the objects that the user selected, to detect one that has since been recreated.
-        ``alongside`` lists commands that will run first.
+        ``expected`` lists the objects that the user selected. It is an error if one of them has since been removed or
+        recreated. ``alongside`` lists other commands of the same batch; the preview assumes that they have already run.
         """
         env, load = env or self.environment, verb_of(request).load
         try:
@@ -313,7 +316,7 @@ class Changer:
         if not isinstance(result, Plan):
             return result
         prepared = self._prepared(result, snapshot)
-        # Specs read since the names were looked up must be of the same objects.
+        # An object may have been recreated between resolving its name and reading its spec.
         ids, kinds = {*prepared.bound.values()}, {kind for kind, _ in named_objects(request)}
         other = next((t for t in prepared.compiled.targets if t.kind in kinds and t.id not in ids), None)
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
@@ -342,7 +345,7 @@ class Changer:
             told=tuple(redacted_text(text) for text in planned.lines),
             warnings=tuple(redacted_text(text) for text in planned.all_warnings),
             sent=tuple(f"{step.method} {step.path}" for step in compiled.steps),
-            # A line without its secrets cannot be run.
+            # An undo command whose secrets are redacted cannot be run.
             undo=undo if has_no_redactions(undo) else "",
             lost=planned.undo.note if has_no_redactions(undo) else "the previous values are sensitive and not saved",
             node=snapshot.node_id if verb.is_node_local(planned.request, snapshot) else "",
@@ -370,7 +373,8 @@ class Changer:
         """Sends a prepared docker command to the engine, without waiting for it to take full effect.
 
         Objects are addressed by ID, in case their names have been reused. ``on_progress`` receives the progress of
-        image pulls. ``on_waiting`` receives the goals that further requests wait for, and must have them watched.
+        image pulls. ``on_waiting`` is called when a stack's remaining API requests must wait for some services to
+        become ready. It must make the cluster keep fetching those services, or their progress will not be seen.
 
         Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
         written. In both cases nothing was sent.
@@ -420,7 +424,10 @@ class Changer:
         return outcome
 
     def _switched_since(self, prepared: Prepared) -> bool:
-        """Returns whether ``prepared`` was planned for a primary engine that another manager has since replaced."""
+        """Returns whether dnet-tui has failed over to another manager since the command ``prepared`` was planned.
+
+        Always false for a command that is sent to the engine of a specific other node.
+        """
         return self.node_engine is None and prepared.snapshot.failover != self.cluster.snapshot.failover
 
     @property
@@ -451,7 +458,7 @@ class Changer:
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
-        # Nodes are never hurried: draining several at once would take their services down.
+        # Never skip waiting for a node, even at shutdown: draining several nodes at once would take services down.
         hurries = self.tracker is not None and not any(isinstance(goal, NodeWatch) for goal in goals)
         until = self.tracker.operation.running.skip_waiting if self.tracker is not None and hurries else None
         check = OverwriteCheck(prepared.compiled, outcome, self.engine, lambda: self.cluster.snapshot)
@@ -546,7 +553,7 @@ class Changer:
         await self.wait_until_available()
         of_one_node = prepared.entry.node or verb_of(prepared.plan.request).words[0] == "swarm"
         if of_one_node and self._switched_since(prepared):
-            return None  # another manager cannot tell
+            return None  # another manager cannot report the state of that node's engine
         engine = BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot)
         rechecked = await recheck(outcome, prepared.compiled, engine, self.engine.connect, self.clock)
         if rechecked.state is OutcomeState.UNKNOWN:
@@ -579,7 +586,7 @@ class Changer:
 
     def _close(self, prepared: Prepared, result: ChangeResult) -> None:
         entry = with_outcome(result.outcome.entry or prepared.entry, result.outcome)
-        with contextlib.suppress(OSError):  # the start is journaled; a full disk does not undo the change
+        with contextlib.suppress(OSError):  # the command is already logged as sent, and it ran regardless
             self.journal.append(entry.ended(result.status, result.message, result.seconds))
 
 

@@ -1,4 +1,4 @@
-"""Fingerprints Docker objects, to check that an update took effect or that a removal hits the right object."""
+"""Computes hashes of Docker objects, to check that an update took effect or that the right object is being removed."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ class Identities:
         self._engine, self._planned = engine, planned
         self._images: ImageStore | None = None
         self._untagged: set[str] = set()
-        """Tags that earlier calls of this change removed."""
+        """Image tags that earlier API calls of the same docker command have removed."""
 
     async def delete(self, path: str, **more: Any) -> Json:
         """Sends a ``DELETE`` request, but refuses if the volume or image has changed since the user confirmed."""
@@ -130,7 +130,7 @@ class Identities:
             # A cluster volume may be named by its ID, which needs no check.
             return "" if nested(current, "ClusterVolume", "ID") == name else "was created after the plan was made"
         same = inspected_identity("volumes", current) == planned
-        # Docker 20.10 reports the last change of a volume's top directory as its creation.
+        # Docker 20.10 reports the last change to a volume's top directory as the volume's creation time.
         return "" if same else "was recreated or written to after the plan was made"
 
     def _image(self, name: str, current: Json) -> str:

@@ -29,15 +29,15 @@ from backends.change.request import Request, redacted_line
 from backends.model import Key, Kind, Snapshot
 from backends.redaction import redacted_text
 
-#: Format version in each line. Format 1 lines have neither this nor the swarm ID.
+#: Format version, stored in each line. Lines of version 1 have neither this field nor the swarm ID.
 FORMAT = 2
-#: Start of ``JournalEntry.line`` in the entries of the relay service; its action follows.
+#: Prefix of ``JournalEntry.line`` in entries about the relay service. It is followed by an action, such as ``start``.
 RELAY = "Relay service: "
 #: The same prefix in journals written by 0.16.0 and earlier.
 _OLD_RELAY = "Swarm link: "
-#: Start of ``JournalEntry.line`` for a fix that ran in a shell; ``NODE: COMMAND`` follows.
+#: Prefix of ``JournalEntry.line`` for a shell command that ran on a node. It is followed by ``NODE: COMMAND``.
 NODE_COMMAND = "Shell on "
-#: Bytes read from the end to show the last entries.
+#: Number of bytes that are read from the end of the journal to get the latest entries.
 _TAIL = 1 << 20
 #: Size in bytes at which the file is rotated.
 _MAX_SIZE = 10_000_000
@@ -55,9 +55,9 @@ class ChangeStatus(StrEnum):
     """State of a change, as recorded in the journal (the log of docker commands sent by dnet-tui)."""
 
     SENT = "sent"
-    """The change is about to be sent. As a final state, it means that the program exited before the response."""
+    """The change is about to be sent. If no later status is logged, dnet-tui exited before the engine responded."""
     ACCEPTED = "taken"
-    """The engine accepted the change. As a final state, it means that the change was not watched to completion."""
+    """The engine accepted the change. If no later status is logged, dnet-tui did not wait for the change to finish."""
     DONE = "done"
     """The change converged, or there was nothing to wait for."""
     FAILING = "failing"
@@ -73,7 +73,9 @@ class ChangeStatus(StrEnum):
     DRY = "dry run"
     """The change was planned but not sent."""
     REQUESTED = "requested"
-    """The relay service was about to start, and has not reached all of its nodes yet. Its end is a separate entry."""
+    """dnet-tui has begun to start its relay service (a temporary swarm service for reaching nodes without SSH), but has
+    not connected to all of the requested nodes yet. The removal of the service is logged as a separate entry.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,15 +91,15 @@ class JournalEntry:
     outcome: str
     """A ``ChangeStatus`` value, or any other string if another version of dnet-tui wrote the entry."""
     detail: str = ""
-    """The outcome's message."""
+    """The message that describes how the change ended."""
     id: str = ""
-    """ID of the change, shared by all its entries; the last entry wins."""
+    """ID of the change. A change is logged several times with the same ID, and only its last entry is displayed."""
     what: str = ""
     """Kind and name of the target object: ``service web``."""
     seconds: float = 0.0
     """Seconds until the change converged."""
     told: tuple[str, ...] = ()
-    """Summary lines of the change's plan."""
+    """The summary lines of the preview that the user confirmed."""
     sent: tuple[str, ...] = ()
     """The API requests, such as ``POST /services/create``."""
     undo: str = ""
@@ -107,27 +109,39 @@ class JournalEntry:
     swarm: str = ""
     """ID of the target swarm; empty on a standalone engine, or on a worker that does not know it."""
     engine: str = ""
-    """ID of the target engine. This field and ``swarm`` are empty in entries of journal format 1."""
+    """ID of the Docker engine that received the change. This field and ``swarm`` are empty in entries that were written
+    in version 1 of the file format.
+    """
     node: str = ""
-    """ID of the target node, for node-local changes."""
+    """ID of the target node, for a change that affects only one node's engine, such as stopping a container."""
     objects: tuple[str, ...] = ()
-    """Changed objects as ``service/ID``, so that undo ignores other objects with the same name."""
+    """The changed objects, in the form ``service/ID``. The IDs keep an undo from affecting a newer object with the same
+    name.
+    """
     warnings: tuple[str, ...] = ()
     """Warnings from the change's plan and from the engine."""
     partial: bool = False
-    """True if some requests were applied before a refusal or a conflict."""
+    """True if some of the command's API requests were applied before another was rejected or hit a conflict."""
     user: str = ""
-    """The local user. Only entries that are not docker commands have this field and ``nodes``."""
+    """Name of the local user who ran dnet-tui. This field and ``nodes`` are set only in entries that are not docker
+    commands (see ``is_command``).
+    """
     nodes: tuple[str, ...] = ()
 
     @property
     def is_command(self) -> bool:
-        """False for an entry of the relay service or of a shell command, whose ``line`` cannot be run."""
+        """Whether ``line`` is a docker command that can be run again.
+
+        False if the entry logs a shell command that ran on a node, or an action of the relay service (dnet-tui's
+        temporary swarm service for reaching nodes without SSH).
+        """
         return not self.is_relay and not self.line.startswith(NODE_COMMAND)
 
     @property
     def is_relay(self) -> bool:
-        """True if the entry records the start or end of the relay service."""
+        """Whether this log entry is about the relay service, dnet-tui's temporary swarm service for reaching nodes
+        without SSH.
+        """
         return self.line.startswith((RELAY, _OLD_RELAY))
 
     @property
@@ -235,9 +249,11 @@ class Journal:
                 raise
 
     async def without_prompts(self) -> Journal:
-        """Asks now what ``record_start`` might ask later, and returns a view of this journal that never asks.
+        """Returns a ``Journal`` for the same log file that never prompts the user.
 
-        It is for a change that is sent in a task that cannot be cancelled. Raises ``OSError`` if the user declines.
+        Normally, ``record_start`` asks whether to send a change anyway if the log cannot be written. A change that is
+        sent from an uncancellable asyncio task must not wait for that prompt. So this method checks the file now, asks
+        now if necessary, and remembers the reply. Raises ``OSError`` if the user declines.
         """
 
         async def decided(_: OSError) -> bool:
@@ -332,7 +348,7 @@ def _add(path: Path, data: bytes) -> None:
     """Appends one line; a partial write is rolled back."""
     descriptor = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
-        # A file that was there before may be readable by others.
+        # If the file already existed, it may be readable by other users.
         os.fchmod(descriptor, 0o600)
         size = os.fstat(descriptor).st_size
         if size and os.pread(descriptor, 1, size - 1) != b"\n":

@@ -1,4 +1,8 @@
-"""Records in the journal when the relay service starts and ends, and when leftovers of other runs are removed."""
+"""Logs the activity of the relay service in the journal, dnet-tui's log of changes.
+
+The relay service is a temporary swarm service that dnet-tui starts to reach nodes without SSH. Its start and its
+removal are logged, and so is the removal of objects that earlier dnet-tui sessions left behind.
+"""
 
 from __future__ import annotations
 
@@ -12,26 +16,30 @@ from backends.model import Snapshot
 from backends.peers import user_name
 from backends.state.wording import listing, plural
 
-#: Seconds within which the starts on several nodes share one entry.
+#: If the relay service starts on several nodes within this many seconds, they share one journal entry.
 _SAME_START = 15.0
-#: A start is recorded before anything is created, and a killed run records no end.
-_NO_END = "If no end follows, that dnet-tui is still running or was killed."
+#: The "start" entry is written before anything is created. A session that is killed writes no "end" entry.
+_NO_END = 'If there is no later "end" entry, that dnet-tui session is still running or was killed.'
 _START = f"A temporary service with root rights was requested for these nodes. {_NO_END}"
 _REACHED = f"These nodes were reached through a temporary service with root rights. {_NO_END}"
 
 
 class LinkJournal:
-    """Turns the records of one session's relay service into journal entries."""
+    """Writes entries to the log of changes when this session starts or removes the relay service, the temporary swarm
+    service that reaches nodes without SSH.
+    """
 
     def __init__(self, journal: Journal, context: str) -> None:
         self._journal, self._context = journal, context
         self._start: JournalEntry | None = None
         self._pending: dict[str, JournalEntry] = {}
-        """The entries of the starts that have no outcome yet, by ID."""
+        """The "start" log entries, by ID, for which dnet-tui has not yet connected to every requested node."""
         self._reached: set[str] = set()
 
     def add(self, record: RelayRecord, snapshot: Snapshot, now: float) -> None:
-        """Raises ``OSError`` if the journal cannot be written."""
+        """Logs one event of the relay service (the temporary swarm service that reaches nodes without SSH), such as its
+        start or removal. Raises ``OSError`` if the log cannot be written.
+        """
         if record.action == "connection":
             self._reached.update(record.names)
             self._settle_starts(has_ended=False)
@@ -52,10 +60,10 @@ class LinkJournal:
         names = tuple(sorted(set(names)))
         if record.action == "sweep":
             entry = replace(entry, what=f"leftovers {plural(len(names), 'object')}")
-            removed = f"Removed what an earlier run left: {', '.join(names)}."
+            removed = f"Removed objects left behind by an earlier dnet-tui session: {', '.join(names)}."
         else:
             entry = replace(entry, what=f"{'node' if len(names) == 1 else 'nodes'} {listing(names)}", nodes=names)
-            removed = "The link was closed, and its services were removed."
+            removed = "The relay service was stopped and removed."
         if record.action == "start":
             self._pending[entry.id] = entry
             self._reached.difference_update(record.names)
@@ -68,13 +76,21 @@ class LinkJournal:
         self._journal.append(entry)
 
     def _settle_starts(self, *, has_ended: bool) -> None:
-        """Records the outcome of each start whose nodes have all been reached; at the end, that of the others too."""
+        """Updates each pending "start" log entry to "done" if dnet-tui has now connected to all the nodes that it
+        lists.
+
+        ``has_ended`` means that the relay service, through which the nodes are reached, has been removed. The other
+        pending entries are then marked as failed.
+        """
         for start in tuple(self._pending.values()):
             missing = [name for name in start.nodes if name not in self._reached]
             if missing and not has_ended:
                 continue
             del self._pending[start.id]
             if missing:
-                detail = f"The link ended before it reached {listing(missing)}. Its services may have run there."
+                detail = (
+                    f"The relay service was stopped before dnet-tui could connect to {listing(missing)}. "
+                    "Relay tasks may have run there."
+                )
                 start = replace(start, partial=len(missing) < len(start.nodes)).ended(ChangeStatus.FAILING, detail)
             self._journal.append(start if missing else start.ended(ChangeStatus.DONE, _REACHED))

@@ -1,6 +1,7 @@
-"""Plans, starts and removes a temporary copy of a service, and runs commands in it.
+"""Runs a shell or command in a temporary copy of a swarm service, much like ``docker compose run``.
 
-``service/one_off.py`` builds the docker command. It is sent and journaled like any other change.
+This module plans, starts and removes the copy. Its ``docker service create`` command is built by
+``service/one_off.py``, and is sent and logged like any other change.
 """
 
 from __future__ import annotations
@@ -34,18 +35,22 @@ from backends.quoting import command_line
 from backends.redaction import redacted_text
 
 _T = TypeVar("_T")
-#: Seconds between two reads of the task. Docker has no events for tasks.
+#: Seconds between polls of the task's state. Docker has no events for tasks.
 _POLL = 0.15
-#: Seconds for the swarm to hand the task to its node, and for the node to pull the image and start it.
+#: Timeouts in seconds: for the swarm to assign the task to its node, and for the node to pull the image and start it.
 _ASSIGN_TIMEOUT, _START_TIMEOUT = 30.0, 900.0
-#: Seconds for each step of a clean-up: the response to an interrupted create, and the removal.
+#: Timeout in seconds for each clean-up step: waiting for an interrupted create request, and removing the service.
 CLEAN_UP_TIMEOUT = 10.0
 _NO_SLEEP = '"sleep": executable file not found'
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CopyPlan(Plan):
-    """The plan of a copy. Creating it only adds something, but the command in it works on the service's real data."""
+    """The preview that the user confirms before dnet-tui creates a temporary copy of a service to run a command in.
+
+    Creating the copy is harmless, but the command can modify the original service's data. So the confirmation is
+    stricter if the copy shares a writable mount with the original.
+    """
 
     original: Service
 
@@ -60,22 +65,26 @@ class CopyPlan(Plan):
 
 
 class OneOff:
-    """A temporary copy of a service. ``plan_one_off`` creates it; nothing is sent before ``start``."""
+    """A temporary copy of a swarm service, in which the user can run a shell or command.
+
+    Use ``plan_one_off`` to get an instance. Nothing is created in the swarm until ``start`` is called.
+    """
 
     def __init__(self, changer: Changer, prepared: Prepared, original: Service, node_id: str) -> None:
         self._changer, self._original = changer, original
         self.prepared, self.node_id, self.name = prepared, node_id, f"copy of {original.name}"
         self._service = ""
-        """Name of the copy's service, for as long as that may exist."""
+        """Name of the temporary swarm service; empty if it is known not to exist."""
         self._container_id = ""
         self._is_main_process = False
         self._output: ExecSession | None = None
 
     async def start(self, request: ExecRequest, on_progress: ProgressCallback) -> None:
-        """Creates the service and waits for its task. Raises ``BackendError``.
+        """Creates the temporary service and waits for its task to start. Raises ``BackendError``.
 
-        If the image has no ``sleep``, this already starts ``request``, as the main process. After an error or a
-        cancellation, the service is removed.
+        Normally the container runs ``sleep``, and ``open`` later executes the user's command in it. If the image has no
+        ``sleep`` command, the user's command (``request``) is started right away as the container's main process. After
+        an error or a cancellation, the service is removed.
         """
         try:
             task = await self._launch(self.prepared, on_progress)
@@ -98,12 +107,12 @@ class OneOff:
         return self.prepared.snapshot.node_name(self.node_id)
 
     async def _launch_as_main_process(self, request: ExecRequest, on_progress: ProgressCallback) -> Task:
-        lacks = f"The image of {self._original.name} has no sleep to keep a copy running"
+        lacks = f"The image of {self._original.name} has no `sleep` command to keep the copy running"
         if not request.command:
-            raise NoShell(f"{lacks}, so no shell can be opened.", hint="Give a command of the image instead.")
+            raise NoShell(f"{lacks}, so no shell can be opened.", hint="Specify a command to run instead.")
         if request.privileged or (request.stdin and not request.tty):
             option = "--privileged" if request.privileged else "-i"
-            raise BackendError(f"{lacks}, so {option} is not possible.", hint=f"Omit {option}.")
+            raise BackendError(f"{lacks}, so {option} cannot be used.", hint=f"Omit {option}.")
         await self.remove(CLEAN_UP_TIMEOUT)
         sleeping = self.prepared.plan.request
         assert isinstance(sleeping, ServiceCreate)
@@ -112,12 +121,12 @@ class OneOff:
         return await self._launch(_journaled_as(await _prepare(self._changer, direct), self.prepared.plan), on_progress)
 
     async def _launch(self, prepared: Prepared, on_progress: ProgressCallback) -> Task:
-        """Creates the service. Returns its task once that runs, has ended or cannot be scheduled."""
+        """Creates the temporary service. Returns its task once it is running, has ended or cannot be scheduled."""
         on_progress(f"creating the {self.name}")
         try:
             changer = replace(self._changer, journal=await self._changer.journal.without_prompts())
             self._service = prepared.plan.request.subjects[0]
-            # A removal must not overtake the request that creates the service.
+            # If cancelled, wait for the create request, or the removal could reach the engine before it.
             outcome = await _uninterrupted(changer.submit(prepared))
         except OSError as error:
             self._service = ""
@@ -153,31 +162,34 @@ class OneOff:
         return min((task for task in tasks if isinstance(task, Task)), key=lambda t: t.created or 0.0, default=None)
 
     async def open(self, request: ExecRequest) -> ExecSession:
-        """Starts a shell or command in the copy. Raises ``BackendError``."""
-        # Not ``Cluster.exec``: the snapshot need not have the new container yet.
+        """Starts a shell or command in the temporary service's container. Raises ``BackendError``."""
+        # Not ``Cluster.exec``: the new container may not be in the snapshot yet.
         engine = await self._changer.cluster.engine_at(self.node_id)
         if not self._is_main_process:
             try:
                 return await engine.exec(self._container_id, request)
             except (NotFound, Conflict) as error:
-                raise ContainerGone(f"The {self.name} no longer runs.", hint="Run a new copy.") from error
+                raise ContainerGone(f"The {self.name} is no longer running.", hint="Run a new copy.") from error
         if self._output is not None:
-            raise NoShell(f"The {self.name} runs only one command, because its image has no sleep.")
+            raise NoShell(
+                f"The {self.name} can run only one command: its image has no `sleep` command to keep it running."
+            )
         self._output = _MainProcess(self, request, engine.output(self._container_id))
         return self._output
 
     async def exit_code(self) -> int:
-        """Waits for the task to end, and returns the exit code of its main process."""
+        """Waits for the temporary service's task to end, and returns the exit code of its main process."""
         while (task := await self._task()) is not None and not task.is_over:
             await self._changer.clock.sleep(_POLL)
         if task is None or task.state not in ("complete", "failed"):
-            raise ContainerGone(f"The {self.name} was stopped while the command ran.")
+            raise ContainerGone(f"The {self.name} was stopped while the command was running.")
         return task.exit_code or int(task.failed)
 
     async def remove(self, limit: float = 1.8) -> None:
-        """Removes the service with one request, unless that has been done. Raises ``BackendError``.
+        """Removes the temporary service, unless it has already been removed. Raises ``BackendError``.
 
-        The default ``limit``, in seconds, fits into the time that the app has for quitting.
+        ``limit`` is the timeout in seconds. The default is short enough to fit in the time that dnet-tui allows for
+        quitting.
         """
         name, changer = self._service, self._changer
         if not name:
@@ -199,7 +211,9 @@ class OneOff:
         self._record(entry.ended(ChangeStatus.DONE, f"{name} removed"))
 
     async def clean_up(self) -> None:
-        """Like ``remove``, but more patient, and it finishes even if the caller is cancelled."""
+        """Removes the temporary service like ``remove``, but with a longer timeout, and even if the caller is
+        cancelled.
+        """
         await _uninterrupted(self.remove(CLEAN_UP_TIMEOUT))
 
     def _record(self, entry: JournalEntry) -> None:
@@ -208,7 +222,11 @@ class OneOff:
 
 
 class _MainProcess:
-    """The ``ExecSession`` of a command that is a copy's main process. It has no input, and its output is the log."""
+    """Makes a command that runs as a container's main process look like a ``docker exec`` session.
+
+    It is used for a temporary copy of a service whose image has no ``sleep`` command. The command gets no stdin, and
+    its output is read from the container's log.
+    """
 
     def __init__(self, copy: OneOff, request: ExecRequest, output: AsyncGenerator[tuple[str, bytes], None]) -> None:
         self._copy, self._output, self._tty, self.command = copy, output, request.tty, request.command
@@ -224,7 +242,7 @@ class _MainProcess:
         return (await self.read_stream())[1]
 
     async def write(self, data: bytes) -> None:
-        """Discards the input, except that ctrl-c ends the command."""
+        """Discards keyboard input, since the command has no stdin. Ctrl-C stops the command by removing its service."""
         if b"\x03" in data:
             await self._copy.remove(CLEAN_UP_TIMEOUT)
 
@@ -243,7 +261,10 @@ class _MainProcess:
 
 
 async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, node_id: str = "") -> OneOff:
-    """Plans a copy of a service in which to run ``request``, without changing anything. Raises ``BackendError``."""
+    """Plans a temporary copy of a service, in which the shell or command ``request`` will run. Creates nothing yet.
+
+    Raises ``BackendError``.
+    """
     changer.require_writable()
     known = changer.cluster.snapshot.services.get(service_id)
     snapshot = await changer.fetch_snapshot(ServiceRemove(names=(service_id,)))  # with the service's tasks
@@ -259,20 +280,20 @@ async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, 
         has_login = False  # the node usually has the image
     names = network_names(snapshot)
     for id in {network.target for network in service.networks} - names.keys():
-        # No listing has the swarm's own IDs for the networks host and bridge.
+        # The networks ``host`` and ``bridge`` have separate swarm IDs, which ``GET /networks`` does not show.
         names[id] = str((await inspect(changer.engine, "networks", id) or {}).get("Name", id))
     create = copy_request(service, spec, names, _new_name(service), node, registry_auth=has_login)
     prepared = await _prepare(changer, create)
     summary = describe(service, spec, snapshot, names, node, request.command, has_data=has_data)
     parts = {part.name: getattr(source, part.name) for source in (prepared.plan, summary) for part in fields(source)}
-    # The notes are about mounts on several nodes.
+    # The notes concern mounts of a service that runs on several nodes, so they do not apply to the copy.
     parts["findings"] = tuple(finding for finding in prepared.plan.findings if finding.severity is not Severity.NOTE)
     plan = CopyPlan(**parts, original=service)
     return OneOff(changer, _journaled_as(replace(prepared, plan=plan), plan), service, node.id)
 
 
 async def _prepare(changer: Changer, request: ServiceCreate) -> Prepared:
-    # A variable without a value must not take one from this machine.
+    # An ``--env NAME`` without a value must not inherit one from this machine's environment.
     prepared = await changer.prepare(request, replace(changer.environment, environ={}), expected=())
     if not isinstance(prepared, Prepared):
         raise BackendError(format_diagnostic(prepared[0]))
@@ -282,7 +303,7 @@ async def _prepare(changer: Changer, request: ServiceCreate) -> Prepared:
 
 
 def _journaled_as(prepared: Prepared, plan: Plan) -> Prepared:
-    """Returns ``prepared`` with the sentences and warnings of ``plan`` in its journal entry."""
+    """Returns a copy of the command ``prepared`` whose log entry has the summary lines and warnings of ``plan``."""
     told, warnings = (tuple(map(redacted_text, texts)) for texts in (plan.lines, plan.all_warnings))
     return replace(prepared, entry=replace(prepared.entry, told=told, warnings=warnings))
 
@@ -298,7 +319,11 @@ def _hint(task: Task) -> str:
 
 
 async def _uninterrupted(work: Coroutine[Any, Any, _T]) -> _T:
-    """Awaits ``work``. A cancellation takes effect only once it has finished, or after ``CLEAN_UP_TIMEOUT``."""
+    """Awaits ``work`` and shields it from cancellation.
+
+    If the caller is cancelled, the cancellation is delayed until ``work`` finishes, or for about ``CLEAN_UP_TIMEOUT``
+    seconds at most.
+    """
     task, loop = asyncio.ensure_future(work), asyncio.get_running_loop()
     try:
         await asyncio.wait({task})

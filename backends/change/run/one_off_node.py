@@ -1,6 +1,7 @@
-"""Chooses the node for a temporary copy of a service.
+"""Chooses the node on which to run a temporary copy of a service.
 
-dnet-tui chooses it, not the scheduler: the data in local volumes depends on it, and it must be reached beforehand.
+The choice is not left to Swarm's scheduler, for two reasons. The content of local volumes differs from node to node.
+And dnet-tui must connect to the node before it starts the copy.
 """
 
 from __future__ import annotations
@@ -19,14 +20,15 @@ from backends.model import LinkState, Mode, Node, Service, Snapshot
 from backends.state.placement import placement
 from backends.state.relations import relations
 
-#: Seconds for a node to say whether it has the image and the volumes.
+#: Timeout in seconds for asking a node whether it has the image and the volumes.
 _LOOKUP_TIMEOUT = 4.0
 
 
 async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wanted: str = "") -> tuple[Node, bool]:
-    """Returns the node for a copy, and whether it is known to have the service's local data.
+    """Chooses the node on which to run a temporary copy of ``service``.
 
-    ``wanted`` is the ID of the user's choice, if any. Raises ``BackendError`` if no node can run the copy.
+    Returns the node, and whether it is known to have the service's local volumes and bind mounts. ``wanted`` is the ID
+    of the node that the user chose, if any. Raises ``BackendError`` if no node can run the copy.
     """
     resources = replace(service.resources, reserve_cpu=0, reserve_memory=0)
     where = placement(replace(service, mode=Mode.REPLICATED, ports=(), max_per_node=0, resources=resources), snapshot)
@@ -52,7 +54,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
     starts_links = cluster.nodes is not None and cluster.nodes.swarm_link.automatic
 
     async def holdings(node: Node) -> tuple[int, bool]:
-        """Returns how many of the volumes a node has, and whether it has the image."""
+        """Returns how many of the service's volumes exist on ``node``, and whether the node has the service's image."""
         if not (starts_links and distance(node.id) > 1):  # a lookup does not justify starting the relay service
             with contextlib.suppress(BackendError, TimeoutError):
                 async with asyncio.timeout(_LOOKUP_TIMEOUT):
@@ -63,7 +65,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
 
     if tasks:
         nearest, own = by_id[min((task.node_id for task in tasks), key=distance)], by_id.get(snapshot.node_id)
-        # Save the user a login if the connected node will do.
+        # Use the connected node if it has the image, so that the user need not log in to another node.
         return own if own is not None and distance(nearest.id) > 1 and (await holdings(own))[1] else nearest, True
     held = dict(zip(by_id, await asyncio.gather(*map(holdings, nodes)), strict=True))
     best = max(nodes, key=lambda node: (held[node.id], -distance(node.id)))

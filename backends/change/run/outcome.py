@@ -18,13 +18,14 @@ class OutcomeState(StrEnum):
     """Result of sending a docker command's API requests to the engine."""
 
     DONE = "done"
-    """The engine accepted the change; convergence is watched separately."""
+    """The engine accepted the change. It may not have taken full effect yet."""
     REFUSED = "refused"
     """The engine rejected all or part of the change."""
     CONFLICT = "conflict"
     """Someone else changed the same object in the meantime; nothing was overwritten."""
     UNKNOWN = "unknown"
-    """There was no conclusive response, and checking for the change's effect did not help. The change is not retried.
+    """The response was lost or inconclusive, and querying the engine did not show that the change was applied. The
+    change is not sent again.
     """
 
 
@@ -47,7 +48,9 @@ class Outcome:
     finding: Diagnostic | None = None
     """The engine's error, reworded and attributed to a command-line flag where possible."""
     retry: Compiled | None = None
-    """After a conflict, this change merged with the concurrent one; it can be sent once the user has reviewed it."""
+    """If someone else changed the same object first: a new API request that combines both changes. It can be sent once
+    the user has reviewed it.
+    """
     warnings: tuple[str, ...] = ()
     hint: str = ""
     """A suggested fix."""
@@ -58,11 +61,12 @@ class Outcome:
     entry: JournalEntry | None = None
     """The change's journal entry, if any."""
     continues: bool = False
-    """True while further requests wait for the services that were sent so far."""
+    """True if the command is not finished: more API requests will be sent once the services changed so far are ready.
+    """
     waited: float = 0.0
-    """Seconds that were spent waiting between the requests."""
+    """Seconds spent between API requests, waiting for a stack's services to become ready (``depends_on``)."""
     revision: str = ""
-    """ID of the stack's revision that was recorded, if any."""
+    """ID of the swarm config in which the command saved a new revision of the stack, for rollbacks; empty if none."""
 
     @property
     def ids(self) -> tuple[str, ...]:

@@ -45,7 +45,7 @@ class OverwriteCheck:
             try:
                 inspected = as_object(await self._engine.call("GET", target.path, timeout=_TIMEOUT))
             except BackendError:
-                continue  # the watch reports removed objects and unreachable engines
+                continue  # ``watch_all`` reports removed objects and unreachable engines
             if lost := overwritten(target, inspected):
                 return f"A later change to {target.name or current.name} overwrote: {listing(lost)}."
         return ""
@@ -76,11 +76,11 @@ def _is_lost(change: FieldChange, current: object) -> bool:
     if (current or None) == (change.after or None):
         return False
     if change.path[-1] == "ForceUpdate":
-        return bool(current == change.before)  # a further restart includes ours
+        return bool(current == change.before)  # a later forced restart also restarts the tasks, so nothing is lost
     if change.path[-1] == "Image":
         return not str(current).startswith(f"{change.after}@")
     if "Networks" in change.path[:2]:
-        # Names are replaced by IDs, so only a removed network that is back can be recognised.
+        # The engine replaces network names with IDs, so we can only detect a network that we removed and that is back.
         return change.after is None and current is not None
     if isinstance(current, dict) and isinstance(change.after, dict):
         stored = fields(current)

@@ -56,7 +56,7 @@ async def pull(engine: Engine, step: ApiCall, on_progress: Callable[[str], None]
         async for lines in batches:
             for line in lines:
                 layers = layers.updated(line)
-                # Its last line: ``Status: Downloaded newer image for nginx:1.28``.
+                # The stream ends with a line such as ``Status: Downloaded newer image for nginx:1.28``.
                 name = str(nested(line, "status") or "").partition(" image for ")[2] or name
             if layers.message != last_text:
                 last_text = layers.message

@@ -26,9 +26,11 @@ from backends.redaction import redacted_text
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """Returns a record of a multi-command change, so that it can be finished or undone if interrupted.
+    """Builds the list of steps of a change that consists of several docker commands, so that the change can be finished
+    or undone if it is interrupted.
 
-    ``restores[n]`` runs at the end to revert the temporary command ``parts[n]``.
+    The first commands in ``parts`` may be temporary, such as unpublishing a service's ports. ``restores[n]`` is then
+    the command that reverts ``parts[n]`` at the end.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -105,7 +107,9 @@ class WriteRecorder:
         self._tracker, self._prepared, self._now, self._api_version = tracker, prepared, now, api_version
         self._operation = tracker.operation
         self._previous: dict[int, Step] = {}
-        """The steps of the request in flight, as they were before it was sent."""
+        """The saved steps that belong to the API request now being sent, by index, in their state from before it was
+        sent. They are restored if the engine rejects the request.
+        """
 
     def _positions(self, number: int) -> Sequence[int]:
         positions, writes = self._tracker.positions, self._prepared.compiled.writes

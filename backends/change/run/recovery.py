@@ -51,9 +51,9 @@ from backends.wire import rfc3339
 _ROLLOUT_TIMEOUT, _POLL_INTERVAL = 300.0, 0.5
 #: Timeout in seconds for querying the state of a step.
 _PROBE_TIMEOUT = 10.0
-#: Seconds after which a create that was sent no longer takes effect; the managers give up after 20.
+#: A create request can take effect at most this many seconds after it was sent; the managers give up after 20.
 _IN_FLIGHT = 30.0
-#: The state of a container after an action, by the field of its ``State`` that shows it.
+#: For each container action: the field of ``State`` that shows whether it took effect, and the expected value.
 _CONTAINER_STATES = {
     "start": ("Running", True),
     "stop": ("Running", False),
@@ -374,7 +374,7 @@ class RecoveryPlan(AtomicBatch):
         change, started = recovery.unfinished, self.changer.clock.monotonic()
         try:
             with Operation(change.record, folder_of(self.changer.journal), resumes=change.stored) as operation:
-                if recovery.undo:  # its docker commands take no lock, so none of them would replace a stale one
+                if recovery.undo:  # the undo commands take no stack lock, so they would not clear a stale one
                     await remove_dead_locks(self.changer.engine)
                 failures = await self._send_all(operation, recovery, on_progress, on_accepted)
                 if not failures:

@@ -61,7 +61,7 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     """
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
-        # Without an error of the engine, it was a dependency that stopped the remaining requests.
+        # If the engine reported no error, the remaining requests were skipped because a dependency failed.
         failed = outcome.state is OutcomeState.REFUSED and outcome.waited and outcome.error is None
         status = ChangeStatus.FAILING if failed else ChangeStatus(outcome.state.value)
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
@@ -90,7 +90,7 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     took = f" in {_seconds(seconds)}" if statuses and (compiled.writes or not compiled.unchanged) else ""
     completed = sum(status.completed for status in statuses)
     took += f"; {plural(completed, 'task')} completed" if completed else ""
-    if not isinstance(compiled.request, StackStop):  # it makes sure that no node can run a global service
+    if not isinstance(compiled.request, StackStop):  # a stop leaves global services with no eligible node on purpose
         took += "".join(f"; {status.note}" for status in statuses if status.note)
     took += f" (revision {compiled.stack.number})" if compiled.stack and outcome.revision else ""
     if missing := [effect.name for effect in compiled.effects if effect.missing]:
@@ -101,11 +101,14 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
 
 
 def _with_rollback_hint(hint: str, compiled: Compiled, outcome: Outcome) -> str:
-    """Adds the command that restores a stack to the hint of a change that failed."""
+    """Appends "To roll back, run ``dnet-tui rollback …``" to the hint shown after a failed change to a stack.
+
+    Returns ``hint`` unchanged if the change saved no revision, or if there is no good revision to roll back to.
+    """
     if compiled.stack is None or not compiled.stack.last_good or not outcome.revision:
         return hint
     command = command_line("dnet-tui rollback", compiled.stack.name, str(compiled.stack.last_good))
-    return f"{hint.rstrip('.')}{'. ' if hint else ''}To go back, run {command}."
+    return f"{hint.rstrip('.')}{'. ' if hint else ''}To roll back, run {command}."
 
 
 def _restarts(target: SpecChange) -> bool:

@@ -30,7 +30,7 @@ from backends.state.wording import listing
 
 #: A join, or a change without quorum, can take up to 20 s to respond.
 _WRITE_TIMEOUT = 40.0
-#: Attempts for a spec whose version changed without any edit.
+#: Maximum attempts for an update that fails because the object's version changed although its spec did not.
 _TRIES = 4
 #: A join that fails with this error may still complete in the background.
 _JOIN_TIMED_OUT = "Timeout was reached before node joined"
@@ -47,7 +47,11 @@ _ALREADY = "Done. It was already in that state."
 Pull = Callable[[ApiCall], Awaitable[Json]]
 """Sends an image pull request, whose response is streamed."""
 BeforeWrite = Callable[[ApiCall, Outcome], Awaitable[str]]
-"""Called with each request and the outcome so far. Returns when the request may be sent, or why it must not be."""
+"""Callback that runs before each API request of a docker command, and may delay it.
+
+It receives the request and the command's outcome so far. It returns ``""`` to send the request, or an error message to
+stop the command.
+"""
 
 
 async def _nothing() -> None:
@@ -93,7 +97,7 @@ async def send(
         outcome = await sender.send()
         ended = with_outcome(_with_new_objects(entry, outcome), outcome).ended(_status(outcome), outcome.message)
     finally:
-        # The start is already journaled, and a full disk does not undo the change.
+        # Ignore a full disk: the command is already logged as sent, and it ran regardless.
         with contextlib.suppress(OSError):
             journal.append(ended)
     return replace(outcome, entry=ended)
@@ -232,7 +236,7 @@ class _Sender:
     async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
         """Sends one API request of a docker command. Returns an ``Outcome`` only if the command must stop here."""
         if step.effects and all(effect.missing for effect in step.effects):
-            self._mark_done(step, None, self._done_message)  # any object with that name was not in the plan
+            self._mark_done(step, None, self._done_message)  # an object that has this name now was not in the plan
             return None
         for _ in range(_TRIES):
             try:
@@ -253,7 +257,7 @@ class _Sender:
                         return None
                     step, target = resolved
                     continue
-                # A create that was sent twice by the managers: the name was free when it was planned.
+                # The name was free when the create was planned, so the managers probably processed the request twice.
                 if isinstance(error, Conflict) and await service_exists(step, self._engine):
                     self._mark_done(step, await recover_response(step, self._engine), _ALREADY)
                     return None

@@ -11,7 +11,7 @@ from pathlib import Path
 
 #: Directory for the records of unfinished changes, next to the journal.
 FOLDER = "unfinished"
-#: Seconds after a signal until steps stop waiting for rollouts, and until the process exits regardless.
+#: Seconds after a termination signal until changes stop waiting for rollouts, and until the process exits regardless.
 HURRY_AFTER, LIMIT = 30.0, 60.0
 
 
@@ -21,7 +21,9 @@ class RunningChange:
 
     title: str
     skip_waiting: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when the remaining steps are to be sent without waiting for rollouts."""
+    """Set when dnet-tui is shutting down and time is short. The remaining API requests are then sent without waiting
+    for rolling updates to finish.
+    """
     finished: asyncio.Event = field(default_factory=asyncio.Event)
     """Set once the change has no more API requests to send."""
     signalled: bool = False

@@ -1,4 +1,8 @@
-"""Sends a change to a stack: takes its lock, waits for dependencies between the writes, and records the revision."""
+"""Applies a change to a stack, such as a deploy or a rollback.
+
+It locks the stack against concurrent changes, and waits for each service's ``depends_on`` before updating the service.
+It then saves the stack's new state as a revision, so that it can be rolled back to later.
+"""
 
 from __future__ import annotations
 
@@ -30,14 +34,14 @@ from backends.model import STOPPED_LABEL, Snapshot
 from backends.state.feed.clock import Clock
 from backends.state.wording import duration, listing
 
-#: Seconds that an interrupted change may take to record what it has done.
+#: Timeout in seconds for saving a revision after a change has been cancelled.
 _EXIT_TIMEOUT = 3.0
 _FORBIDDEN = 403
 
 
 @dataclass
 class StackRun:
-    """One change to a stack, from taking the lock to releasing it."""
+    """Applies one change to a stack, such as a deploy, while the stack is locked against other changes."""
 
     prepared: Prepared
     change: StackChange
@@ -55,7 +59,11 @@ class StackRun:
         self._unsent = self.prepared.compiled.writes
 
     async def run(self, send: Callable[[], Awaitable[Outcome]]) -> Outcome:
-        """Calls ``send`` under the lock. ``send`` must call ``before_write`` before each API request."""
+        """Locks the stack, calls ``send`` to send the API requests, saves a revision of the stack and releases the
+        lock.
+
+        ``send`` must call ``before_write`` before each API request.
+        """
         request = self.prepared.plan.request
         try:
             try:
@@ -76,7 +84,7 @@ class StackRun:
                 complete = outcome.state is OutcomeState.DONE
                 return await self._finish(replace(outcome, waited=self._waited))
             except asyncio.CancelledError:
-                with contextlib.suppress(BackendError, TimeoutError):  # also if the revision exists by now
+                with contextlib.suppress(BackendError, TimeoutError):  # also raised if the revision was already saved
                     async with asyncio.timeout(_EXIT_TIMEOUT):
                         await self._record(complete=complete)
                 raise
@@ -84,7 +92,9 @@ class StackRun:
             await self._lock.release()
 
     async def _conflict(self) -> str:
-        """Says who has changed the stack since the plan was made; empty if nobody has."""
+        """Returns an error message if someone has deployed or removed the stack since this change was planned, else
+        ``""``.
+        """
         newest = next(reversed(await read_revisions(self.engine, self.change.name)), None)
         if (newest.id if newest is not None else "") == self.change.newest:
             return ""
@@ -95,7 +105,11 @@ class StackRun:
         )
 
     async def before_write(self, step: ApiCall, so_far: Outcome) -> str:
-        """Waits until ``step`` may be sent. Returns the reason if it must not be sent."""
+        """Waits until the services that the API request ``step`` depends on (``depends_on``) are ready.
+
+        Returns ``""`` if the request may now be sent. Otherwise returns an error message, for example because a
+        dependency failed or the stack's lock was lost.
+        """
         compiled = self.prepared.compiled
         self._unsent = compiled.writes[len(so_far.done) :]
         names = {*step.waits_for} - self._ready
@@ -107,7 +121,7 @@ class StackRun:
             self._waited += self.clock.monotonic() - started
             if failure:
                 skipped = [str(nested(each.body, "Name")) for each in self._unsent]
-                return f"{failure.rstrip('.')}. Stopped there; not changed: {listing(skipped, 6)}."
+                return f"{failure.rstrip('.')}. The remaining services were not changed: {listing(skipped, 6)}."
         self._ready |= names
         try:
             await self._lock.confirm()
@@ -119,7 +133,10 @@ class StackRun:
         return ""
 
     async def _wait(self, goals: tuple[Watch, ...], dependent: str) -> str:
-        """Waits until the services are ready for their dependents. Returns the failure, if there is one."""
+        """Waits until the services in ``goals``, on which the service ``dependent`` depends, are ready.
+
+        Returns an error message if one of them fails or the wait times out, else ``""``.
+        """
         limit = self.prepared.plan.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9
         waiting, last_text = [goal.name for goal in goals], ""
         async with contextlib.aclosing(
@@ -139,7 +156,12 @@ class StackRun:
         return f"{listing(waiting)} did not become ready within {duration(limit)} (--wait-timeout)"
 
     def _is_ready(self, goal: Watch, status: Convergence) -> bool:
-        """A task with a health check runs only once it is healthy, so the monitor period need not be waited for."""
+        """Returns whether a service is ready, so that the services that depend on it can be deployed.
+
+        If no old tasks are being replaced, it is enough that all tasks are running. There is no need to wait out
+        ``--update-monitor``, because Swarm reports a task with a health check as running only once it is healthy. Jobs
+        and rolling updates must have finished.
+        """
         service = self.cluster.snapshot.services.get(goal.service_id)
         if status.progress.ended or goal.replaces or service is None or service.is_job:
             return status.progress is ConvergenceState.CONVERGED
@@ -154,7 +176,11 @@ class StackRun:
         return await history.record(self.engine, self.change, self.prepared.plan.redacted_command, unsent)
 
     async def _finish(self, outcome: Outcome) -> Outcome:
-        """Records the revision, and removes what is no longer needed. A failure here is only a warning."""
+        """Saves the stack's new state as a revision, then removes old revisions and unused versions of secrets and
+        configs.
+
+        Errors here only add warnings to ``outcome``, since the change itself has already been sent.
+        """
         complete, warnings = outcome.state is OutcomeState.DONE, list(outcome.warnings)
         if not complete and not outcome.done and outcome.state is not OutcomeState.UNKNOWN:
             return outcome
@@ -174,13 +200,17 @@ class StackRun:
 
 
 async def changed_by_others(engine: Lookup, failed: Prepared, outcome: Outcome) -> list[str]:
-    """Returns the services in which undoing a failed change would also undo someone else's. Raises ``BackendError``."""
+    """Returns the names of the stack's services that someone else has changed or stopped since the change ``failed``
+    began.
+
+    An automatic rollback of the failed change would also revert those other changes. Raises ``BackendError``.
+    """
     change, before = failed.compiled.stack, failed.snapshot.services
     assert change is not None
     state = await read_stack(engine, change.name)
     restored = next((each.data.services for each in state.revisions if each.number == change.undo), {})
     writes = [step for step in outcome.done if step.parsed.collection == "services"]
-    # What the failed change has left of each service that it wrote; ``None`` if it has removed it.
+    # The hash of each service spec that the failed change sent; ``None`` for a service that it removed.
     ours: dict[str, str | None] = {before[step.parsed.name].name: None for step in writes if step.method == "DELETE"}
     ours |= {
         str(step.body["Name"]): fingerprint("services", step.body, engine.api_version)
@@ -196,7 +226,11 @@ async def changed_by_others(engine: Lookup, failed: Prepared, outcome: Outcome) 
 
 
 def stopped_meanwhile(compiled: Compiled, goals: Sequence[Goal], snapshot: Snapshot) -> str:
-    """Reports a service that was stopped during a change to its stack. Without tasks, it would count as converged."""
+    """Returns an error message if someone stopped a service while dnet-tui was waiting for it to converge, else ``""``.
+
+    Without this check, the stack's deploy would appear to succeed, because a service with 0 of 0 tasks counts as
+    converged.
+    """
     if compiled.stack is None:
         return ""
     sent = {nested(step.body, "Name"): as_object(step.body) for step in compiled.writes}
@@ -211,7 +245,11 @@ def stopped_meanwhile(compiled: Compiled, goals: Sequence[Goal], snapshot: Snaps
 
 
 def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot) -> None:
-    """Forgets the interrupted deploys and rollbacks of a stack that ``request`` has now replaced or removed."""
+    """Deletes the saved progress of a stack's interrupted deploys and rollbacks, so that they are no longer offered for
+    recovery.
+
+    They are obsolete once the command ``request`` has deployed, rolled back or removed the same stack.
+    """
     if not isinstance(request, StackDeploy | StackRollback | StackRemove):
         return
     for record in abandoned(folder)[0]:
@@ -223,7 +261,10 @@ def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot
 
 
 async def record_result(engine: Lookup, outcome: Outcome, *, succeeded: bool) -> None:
-    """Stores the result of a rollout in its revision. If that fails, the revision stays unconfirmed."""
+    """Marks the stack revision that a command saved as ``deployed`` or ``failed``, once its rolling updates have ended.
+
+    If the engine returns an error, the revision keeps the status ``unconfirmed``.
+    """
     if outcome.revision and outcome.state is OutcomeState.DONE:
         with contextlib.suppress(BackendError):
             status = RevisionStatus.DEPLOYED if succeeded else RevisionStatus.FAILED

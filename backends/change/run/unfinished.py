@@ -32,7 +32,7 @@ class StepState(StrEnum):
     """The request was sent; the engine must be queried to find out whether it was applied."""
     DONE = "done"
     UNDOING = "undoing"
-    """The undo was sent; the engine must be queried to find out whether it was applied."""
+    """A request to undo the step was sent; the engine must be queried to find out whether it was applied."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,7 +43,7 @@ class Step:
     """
 
     part: int
-    """Index of the docker command that sends this request."""
+    """Index of the docker command that sends this API request, among the commands of the operation."""
     what: str
     """A description such as ``update service web``."""
     line: str
@@ -63,13 +63,13 @@ class Step:
     id: str = ""
     """ID of the target object, once known."""
     identity: str = ""
-    """For a volume or image name, which has no ID of its own: a value that identifies the target object, to detect that
-    the name now refers to another one.
+    """For a volume or image, which is removed by name: the image's ID, or a hash of the volume's creation time and
+    settings. It reveals whether the name now refers to a different object.
     """
     before: str = ""
-    """Digest of the spec that an update replaces."""
+    """For an update: hash of the object's spec before the update."""
     planned: str = ""
-    """Fingerprint of the service spec that was planned."""
+    """Hash of the service spec that this step was going to send when the user confirmed the change."""
     after: str = ""
     """Hash of the spec that this step sent to the engine; empty until the step is sent."""
     reverted: str = ""
@@ -77,9 +77,11 @@ class Step:
     time: float = 0.0
     """When the request or its undo was last sent, in seconds since the epoch."""
     foreign: bool = False
-    """True if the target object matches neither the state before this step nor the state after it."""
+    """True if someone else seems to have changed the Docker object: it matches neither its state before this step nor
+    its expected state after it.
+    """
     parallel: bool = False
-    """True if the step is sent together with adjacent steps of the same kind."""
+    """True if this step and adjacent steps with this flag are all sent first, and then waited for together."""
     state: StepState = StepState.PENDING
 
     @property
@@ -137,7 +139,7 @@ def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
         try:
             records.append(read(path))
         except FileNotFoundError:
-            _remove(path)  # it has just ended
+            _remove(path)  # the change has just finished; remove the lock file that ``_lock`` created
         except (OSError, ValueError, msgspec.MsgspecError):
             unreadable.append(path)
     return sorted(records, key=lambda record: record.time), unreadable
@@ -194,7 +196,8 @@ class Operation:
         self._descriptor: int | None = None
         self.running = RunningChange(record.title)
         self.keep = self.resumed
-        """True to keep the record of a half-done change even after a normal exit."""
+        """True to keep the progress file of a half-done change even if the ``with`` block exits without an exception.
+        """
 
     def __enter__(self) -> Self:
         if self._path is not None:

@@ -93,7 +93,7 @@ def _unchanged(service: Service, before: Snapshot) -> Watch:
     """
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
-    # The failures that paused a rollout are its reason; otherwise only new failures count.
+    # If the rollout is paused, report the earlier task failures that paused it. Otherwise only new failures count.
     tasks = () if state.endswith("paused") else relations(before).tasks_of(service.id)
     return Watch(
         service.id,
@@ -101,7 +101,7 @@ def _unchanged(service: Service, before: Snapshot) -> Watch:
         old_tasks=frozenset(task.id for task in tasks),
         started_before=(started or 0.0) if finished else 0.0,
         rolling_back=state.startswith("rollback"),
-        version=service.version - 1,  # the feed may be behind what the plan has read
+        version=service.version - 1,  # the cached state may be older than the version that the plan read
         name=service.name,
         written=False,
     )
@@ -122,7 +122,7 @@ _REASON_TIMEOUT = 8.0
 _PENDING_TIMEOUT = 15.0
 #: Seconds without a connection after which the state of the change is unknown.
 _DISCONNECT_TIMEOUT = 60.0
-#: Seconds between checks for a newer listing; a listing that changes nothing triggers no notification.
+#: Seconds between checks for fresher data. Subscribers are not notified of a refresh that changes nothing.
 _RECHECK_INTERVAL = 0.1
 _UNKNOWN = "Its progress is unknown: "
 #: Maximum number of services named in a progress line.
@@ -144,7 +144,7 @@ class _Freshness:
         self._read = 0.0
         """When the current version of the watched service or node was first fetched."""
         self._absences: set[float] = set()
-        """Timestamps of the service or node listings from which the watched object was missing."""
+        """The times at which the list of services or nodes was fetched and did not contain the watched object."""
 
     def awaited(self, snapshot: Snapshot) -> str:
         """Returns a "Waiting for ..." message until ``snapshot`` is recent enough to show a command's result.
@@ -155,7 +155,7 @@ class _Freshness:
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
         listed = snapshot.listed.get(key.kind, 0.0)
         if current is None:
-            # The first listing is from before the write, and the second may have been under way then.
+            # Wait for a third list without the object: the first predates the change, and the second may overlap it.
             self._absences.add(listed)
             removed = self._version is not None or key in snapshot.as_of or len(self._absences) > 2
             return "" if removed else f"Waiting for the {key.kind} to appear."
@@ -235,7 +235,7 @@ class ChangeWatcher:
         that the caller keeps waiting. Otherwise returns ``status`` unchanged.
         """
         awaited = self._freshness.awaited(snapshot)
-        # A manager that demoted itself gets no further listings.
+        # A manager that demoted itself can no longer list nodes, so fresher data will never arrive.
         blind = (
             isinstance(self.target, NodeWatch) and status.progress is ConvergenceState.CONVERGED and self.target.role
         )
@@ -264,9 +264,10 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
     def _without_node(self, status: Convergence, now: float) -> Convergence:
-        """Returns ``status``, changed to a failure if a task has waited ``_PENDING_TIMEOUT`` seconds for a node.
+        """Returns ``status``, or a failed status if a task has been pending for ``_PENDING_TIMEOUT`` seconds because no
+        node is suitable.
 
-        Swarm itself would leave the task pending forever if no node is suitable.
+        Swarm itself would leave the task pending forever.
         """
         waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
@@ -285,7 +286,7 @@ class ChangeWatcher:
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)
         if not lost:
             return status
-        message = f"{_UNKNOWN}{snapshot.link.problem or 'the engine does not respond.'}"
+        message = f"{_UNKNOWN}{snapshot.link.problem or 'the engine is not responding.'}"
         if left > 0 or self._wait_forever:
             wait = None if self._wait_forever else left
             return replace(status, progress=ConvergenceState.WORKING, message=message, wait=wait)

@@ -52,7 +52,8 @@ _IGNORED_LINES = ("Since --detach=false was not specified", "In a future release
 OTHER_CONTENT = "only updates to Labels"
 #: Number of concurrent registry lookups or validations.
 _CONCURRENCY = 8
-#: The variables that the CLI needs when it reads a file without variables: for its settings and credential helpers.
+#: The environment variables that the docker CLI needs for its own settings and credential helpers. For
+#: ``dnet-tui deploy`` it gets no others, because the Compose file has already been interpolated.
 _CLI_VARIABLES = re.compile(
     r"PATH|HOME|LANG|DISPLAY|(?:DOCKER|XDG|DBUS|GPG|GNUPG|PASSWORD_STORE|AWS|CLOUDSDK|GOOGLE|AZURE).*|(?i:\w+_proxy)"
 )
@@ -64,9 +65,11 @@ _NO_CLI = (
 
 class Locate(Protocol):
     def __call__(self, message: str, key: str = "") -> FlagError:
-        """Converts an error message of the docker CLI or the engine to an error at its place in the Compose files.
+        """Converts an error message from the docker CLI or the engine to an error that points at a line of a Compose
+        file.
 
-        ``key`` is the dotted path of the offending key below the service that the message names, if known.
+        ``key`` is the offending setting, if known, such as ``deploy.resources.limits.memory``. It is relative to the
+        service that the message names.
         """
 
 
@@ -91,7 +94,10 @@ class CliResponder:
         self._registry_slots = asyncio.Semaphore(_CONCURRENCY)
 
     def digest(self, path: str, headers: Mapping[str, str]) -> asyncio.Task[Json]:
-        """Starts a registry lookup, unless it has been made. The CLI would repeat it for each service."""
+        """Returns an asyncio task that looks up an image's digest in its registry.
+
+        The task is cached by ``path``, because the docker CLI repeats the lookup for each service that uses the image.
+        """
 
         async def look_up() -> Json:
             async with self._registry_slots:
@@ -104,7 +110,7 @@ class CliResponder:
 
     @property
     def unresolved(self) -> list[str]:
-        """The images whose lookup has failed. Call it after ``close``."""
+        """The images whose digest could not be fetched from their registry. Valid only after ``close``."""
         failed = (path for path, task in self._digests.items() if not task.cancelled() and task.exception())
         return sorted(unquote(path.removeprefix("/distribution/").removesuffix("/json")) for path in failed)
 
@@ -114,7 +120,9 @@ class CliResponder:
         await asyncio.gather(*self._digests.values(), return_exceptions=True)
 
     def keep(self, names: Collection[str]) -> None:
-        """Exempts these services from pruning, and from the warning that they are not in the file."""
+        """Leaves the services ``names`` alone although they are not in the Compose file: ``--prune`` will not remove
+        them, and there is no warning about them.
+        """
         self._kept = {id for id, service in self.services.items() if service["Spec"]["Name"] in names}
         self.writes = [call for call in self.writes if call.path.removeprefix("/services/") not in self._kept]
 
@@ -177,7 +185,10 @@ def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, .
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Unchanged services are skipped. Jobs are the exception: they run again even if they are unchanged."""
+    """Queues the API requests of ``docker stack deploy`` in ``recorder``, without sending them.
+
+    Unchanged services are skipped. Jobs are the exception: they run again even if they are unchanged.
+    """
     paths = compose_paths(request, env)
     stdin = env.read_input() if "-" in paths else b""
     contents = ((path, stdin if path == "-" else env.file(path, "compose-file")) for path in paths)
@@ -187,7 +198,7 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
     hints = DeployHints(request, files, env)
     try:
         revisions = await read_revisions(recorder.engine, request.name)
-    except ApiError as error:  # a proxy may forbid listing configs, which docker does not need
+    except ApiError as error:  # a proxy may forbid listing configs, which ``docker stack deploy`` does not need
         recorder.warnings.append(f"No revision is recorded: {error}")
         revisions = None
     responder = await intercept(request, recorder, env, paths, stdin, hints.error)
@@ -213,9 +224,11 @@ async def intercept(
     locate: Locate,
     images: Collection[str] = (),
 ) -> CliResponder:
-    """Runs ``docker stack deploy`` on the files, and returns the requests that it would send. Raises ``BadCommand``.
+    """Runs the real ``docker stack deploy`` against a stand-in engine, which records the changes instead of applying
+    them.
 
-    The CLI looks up one image at a time. Those in ``images`` are looked up concurrently in advance.
+    Returns the stand-in, which holds the recorded API requests. Raises ``BadCommand`` if the docker CLI fails. The
+    digests of ``images`` are fetched concurrently in advance, because the CLI would look them up one at a time.
     """
     cli, options = docker_cli(env), request.options
     if not cli:
@@ -262,7 +275,9 @@ async def record_writes(
     locate: Locate,
     state: StackState | None,
 ) -> None:
-    """Queues in ``recorder`` the API writes that ``docker stack deploy`` sent to the fake engine ``responder``."""
+    """Checks the API requests that the docker CLI sent to the stand-in engine ``responder`` during ``docker stack
+    deploy``, and queues them in ``recorder`` for the real engine. Updates that would change nothing are left out.
+    """
     for name, differences in sorted(responder.kept_networks.items()):
         if differences:
             recorder.ignored.append(f"network {name}")
@@ -277,7 +292,7 @@ async def record_writes(
     created = [call for call in responder.writes if call.path.endswith("/create")]
     _check_values(request, created, listed, recorder.api_version, locate)
 
-    # Specs by ID, as they will be when the next write is sent.
+    # Service specs by ID, kept up to date with the requests queued so far.
     services = {service["ID"]: as_object(service["Spec"]) for service in await recorder.list("/services")}
     taken = {
         "networks": {network["Name"] for network in listed},
@@ -344,7 +359,10 @@ async def record_writes(
 async def _service_updates(
     responder: CliResponder, recorder: Recorder, networks: dict[str, str]
 ) -> dict[str, tuple[Spec, str]]:
-    """Returns the spec to send for each existing service, with the engine's error about it, by service ID."""
+    """Computes the new spec of each existing service that the deploy updates, and has the engine validate it.
+
+    Returns ``{service ID: (new spec, validation error)}``. The error is empty if the spec is valid.
+    """
     slots = asyncio.Semaphore(_CONCURRENCY)
 
     async def validated(id: str, body: Spec) -> tuple[str, tuple[Spec, str]]:
@@ -370,7 +388,9 @@ async def _service_updates(
 
 
 def _update_error(request: StackDeploy, kind: str, body: Spec, objection: str, locate: Locate) -> FlagError:
-    """Converts the engine's error about an update to an error at its place in the Compose files."""
+    """Converts ``objection``, the engine's reason for rejecting an update of a service, secret or config, to an error
+    that points at the relevant line of a Compose file.
+    """
     name = str(body.get("Name", ""))
     if kind != "service":
         problem = " already exists with different content" if OTHER_CONTENT in objection else f": {objection}"
@@ -428,7 +448,9 @@ async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Seque
 def _check_values(
     request: StackDeploy, writes: Sequence[CliRequest], networks: Sequence[Spec], api_version: str, locate: Locate
 ) -> None:
-    """Raises ``BadCommand`` with every value in these requests that the engine would reject."""
+    """Checks the API requests ``writes`` for values that the engine would reject. Raises one ``BadCommand`` that lists
+    all of them.
+    """
     ingress = next((str(network["Name"]) for network in networks if network.get("Ingress")), "")
     errors = []
     for call in writes:
@@ -511,7 +533,9 @@ def _of_stack(name: str) -> str:
 
 
 async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """They remove every service, secret, config and network that has the stack's label."""
+    """Queues the API requests of ``docker stack rm``, which remove every service, secret, config and network that has
+    the stack's label.
+    """
     for name in request.names:
         count = 0
         for collection in ("services", "secrets", "configs", "networks"):

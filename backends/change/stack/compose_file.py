@@ -39,9 +39,9 @@ _MESSAGES = (
     r"(?P<path>services\S*|networks\S*|volumes\S*|secrets\S*|configs\S*) ",
 )
 _VARIABLE = re.compile(r"\$(?:\$|(?P<bare>[_a-zA-Z]\w*)|\{(?P<name>[_a-zA-Z]\w*)(?P<more>[^}]*)\}?)")
-#: A missing required variable, and the file's message for it.
+#: The CLI's error for a missing ``${NAME:?message}`` variable. The groups are the name and the message.
 _REQUIRED = re.compile(r'required variable (\w+) is missing a value: ?(.*)"[;.] you may need to escape', re.IGNORECASE)
-#: The Go-quoted value that contains a ``$`` which starts no variable.
+#: The CLI's error for a value with a ``$`` that does not start a variable. The value is quoted in Go syntax.
 _BAD_DOLLAR = re.compile(
     r'invalid interpolation format for (?P<path>\S+?):? "(?P<value>.*)"[;.] you may need', re.IGNORECASE
 )
@@ -162,7 +162,10 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
 
 
 def _mentions(message: str, file: ComposeFile) -> bool:
-    """Returns whether a file has the very key that an error is about, and not just one of its parents."""
+    """Returns whether a Compose file contains the exact key that the docker CLI's error ``message`` is about.
+
+    For an error about ``services.web.ports``, a file that has only ``services.web`` does not count.
+    """
     named = re.match(r"(\S+?):? (?:Additional property (\S+))?", message)
     return named is not None and entry_at(file.root, ".".join(filter(None, named.groups()))) is not None
 
@@ -287,7 +290,10 @@ def _syntax(error: yaml.MarkedYAMLError, file: ComposeFile) -> str:
 
 
 def _creation_hint(message: str) -> str:
-    """Returns the fix for the docker CLI's error about an external network, secret or config, or ``""``."""
+    """Suggests a command that creates the missing external network, secret or config named in a docker CLI error.
+
+    Returns ``""`` if ``message`` is about something else.
+    """
     if network := re.search(r'network "(.+?)" is declared as external', message):
         create = command_line("docker network create --driver overlay --attachable", network[1])
         return f"use another name, or remove it and run {create}" if "right scope" in message else f"run {create}"
@@ -339,7 +345,9 @@ def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.
 
 
 def _declaration(section: yaml.Node | None, name: str) -> yaml.Node | None:
-    """Returns the key that declares the network, secret or config that is called ``name`` in the swarm."""
+    """Finds the key in a Compose file's top-level ``networks``, ``secrets`` or ``configs`` that declares the swarm
+    object ``name``. For example, the network ``shop_backend`` is declared by the key ``backend``.
+    """
     pairs = members(section).values()
     keys = [key for key, value in pairs if name in (key.value, *(each.value for each in scalars(value)))]
     keys += sorted((key for key, _ in pairs if name.endswith(f"_{key.value}")), key=lambda k: -len(k.value))
@@ -364,7 +372,7 @@ def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator
 
 def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     root, lines = file.root, file.text.splitlines()
-    # Keys and comments have no variables; an alias is the same node again.
+    # Keys and comments are not interpolated. A YAML alias yields the same node again, which is reported only once.
     values: dict[yaml.ScalarNode, tuple[str, str]] = {}
     for key, node, shown in _values(root) if "$" in file.text else ():
         if node not in values or shown != node.value:

@@ -1,6 +1,7 @@
-"""Recognizes the parts of the Compose specification that ``docker stack deploy`` refuses or misreads.
+"""Recognizes features of the Compose specification that ``docker stack deploy`` rejects or interprets differently.
 
-What docker refuses depends on the version of its CLI, so a refusal is explained only after the CLI has reported it.
+Which features are rejected depends on the docker CLI's version. So this module does not predict such errors; it only
+explains them after the CLI has reported them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from backends.change.stack.compose_file import ComposeFile
 from backends.change.stack.yaml_tree import entry_at, matching_keys, scalars, walk
 
 SERVICE_PATH = r"services\.[^.]+"
-#: The keys that only the specification has, by a pattern for the path of their parent.
+#: Keys of the Compose specification that the stack file format lacks, grouped by a regex for their parent's path.
 COMPOSE_KEYS = {
     r"": "name include models",
     SERVICE_PATH: (
@@ -42,7 +43,7 @@ FORBIDDEN_KEYS = (
     *("extends", "mem_limit", "memswap_limit", "cpu_quota", "cpu_shares", "cpuset"),
     *("volume_driver", "volumes_from"),
 )
-#: What to write for docker instead of a key.
+#: The suggested alternative for each key that ``docker stack deploy`` does not support.
 _INSTEAD = {
     "name": "remove it",
     "include": "give each included file with -c",
@@ -62,9 +63,10 @@ _NESTED_VARIABLE = re.compile(r"\$\{\w+:?[-?][^}$]*\$[{\w]")
 
 
 def compose_only_error(message: str, files: Sequence[ComposeFile], deploy: str) -> FlagError | None:
-    """Explains the docker CLI's error ``message`` if its cause is a feature that only Compose has.
+    """Returns a clearer error if the docker CLI's error ``message`` was caused by a feature that ``docker compose``
+    supports but ``docker stack deploy`` does not. Otherwise returns ``None``.
 
-    ``deploy`` is the suggestion to use ``dnet-tui deploy``.
+    ``deploy`` is the text that suggests running ``dnet-tui deploy`` instead.
     """
     for file in files:
         for node, feature, instead in _causes(message, file.root):
@@ -75,7 +77,11 @@ def compose_only_error(message: str, files: Sequence[ComposeFile], deploy: str) 
 
 
 def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, str, str]]:
-    """Yields (node, feature, what docker accepts instead) for the features that explain an error."""
+    """Finds the features of a Compose file that caused the docker CLI's error ``message`` because only ``docker
+    compose`` supports them.
+
+    Yields (YAML node, name of the feature, suggested alternative) for each.
+    """
     if root is None:
         return
     if "forbidden properties" in message or "contains unsupported options" in message:
@@ -99,7 +105,11 @@ def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, s
 
 
 def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
-    """Returns (feature, what docker accepts instead) for a value of a type that only Compose accepts."""
+    """Explains a type error for a value that ``docker compose`` accepts but ``docker stack deploy`` does not.
+
+    Returns (description, suggested fix), such as ``("a number for cpus", "put it in quotes")``, or ``None`` if the
+    value is not a known case. ``expected`` is the type that the docker CLI asked for.
+    """
     name = next(part for part in reversed(path.split(".")) if not part.isdecimal())
     if node.tag in _TAGS:
         return node.tag, ""
@@ -125,7 +135,9 @@ def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
 
 
 def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | None:
-    """Explains the error for a service that has ``build`` but no ``image``."""
+    """Returns a clearer error if the docker CLI's error ``message`` is about a service that has ``build`` but no
+    ``image``. Otherwise returns ``None``.
+    """
     named = re.search(r"service (\S+): (?:no image specified|.*image reference must be provided)", message)
     for file in files:
         if named and (entry := entry_at(file.root, f"services.{named[1]}.build")):
@@ -136,12 +148,14 @@ def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | Non
 
 
 def misread_features(file: ComposeFile) -> Iterator[str]:
-    """Yields the first use of each feature that docker accepts but reads differently from Compose."""
+    """Yields warnings about syntax that ``docker stack deploy`` accepts but interprets differently from ``docker
+    compose``, such as ``!reset``. Only the first use of each feature is reported.
+    """
     first_uses: dict[str, yaml.Node] = {}
     for _, node in walk(file.root, keys=True) if "!" in file.text or "${" in file.text else ():
         if node.tag in _TAGS:
-            first_uses.setdefault(f"ignores {node.tag}, and takes what follows as an ordinary value", node)
+            first_uses.setdefault(f"ignores {node.tag}, and treats what follows as an ordinary value", node)
         elif isinstance(node.value, str) and _NESTED_VARIABLE.search(node.value.replace("$$", "")):
-            first_uses.setdefault("does not expand a variable inside the default of another", node)
+            first_uses.setdefault("does not expand a variable inside another variable's default value", node)
     for problem, node in first_uses.items():
         yield f"Line {node.start_mark.line + 1}: the docker CLI {problem}."

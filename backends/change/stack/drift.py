@@ -1,4 +1,7 @@
-"""Reads how a stack differs from its newest revision, and tells changes by hand from rollbacks."""
+"""Finds how a running stack differs from its last deploy, which dnet-tui saved as a revision.
+
+It separates manual changes from services that were rolled back because their update failed.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +17,14 @@ from backends.model import Snapshot
 
 @dataclass(frozen=True, slots=True)
 class StackDrift:
-    """A stack with its revisions, and what has changed since the newest one."""
+    """How a running stack differs from its newest revision, the state that dnet-tui saved at the last deploy."""
 
     state: StackState
     by_hand: tuple[ServiceChange, ...] = ()
     rolled_back: tuple[ServiceChange, ...] = ()
-    """The services that went back to their earlier spec, because the revision's update failed."""
+    """The services that differ from the last deploy only because their update failed and they were rolled back."""
     problem: str = ""
-    """Why the drift is unknown."""
+    """An error message if the stack could not be compared with its last deploy; otherwise empty."""
 
 
 def drift_of(state: StackState) -> StackDrift:
@@ -44,7 +47,11 @@ def _was_rolled_back(state: StackState, name: str) -> bool:
 async def read_drift(
     engine: Lookup, snapshot: Snapshot, stack: str, revisions: tuple[Revision, ...] | None = None
 ) -> StackDrift:
-    """Reads a stack's services and, unless they are given, its revisions. A failure is returned as ``problem``."""
+    """Fetches a stack's services and compares them with the state that dnet-tui saved at the last deploy.
+
+    The stack's saved ``revisions`` are fetched too, unless they are passed in. An engine error is not raised, but
+    returned in the result's ``problem`` field.
+    """
     networks = [{"Id": network.id, "Name": network.name} for network in snapshot.networks.values()]
     try:
         state = await read_stack(engine, stack, revisions, networks)

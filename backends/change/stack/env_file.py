@@ -1,6 +1,7 @@
-"""Scans env files for the line of each variable.
+"""Parses ``.env`` files, to find the line on which each variable is set.
 
-Values are only estimated here, for what must be known before Compose runs: the paths of other files, and sizes.
+Docker Compose computes the real values later. The values here are approximations, for checks that must come before
+Compose runs: finding the paths of other files, and enforcing size limits.
 """
 
 from __future__ import annotations
@@ -17,19 +18,24 @@ from backends.redaction import HIDDEN
 
 _ENTRY = re.compile(
     r"""(?:export[ \t]++)?(?P<name>[\w.\[\]-]++)[ \t]*+(?:[=:][ \t]*+"""
-    r"""(?:"(?P<double>(?>(?:[^"\\]|\\.)*))"|'(?P<single>(?>(?:[^'\\]|\\.)*))'|(?P<plain>(?!["'])[^\n]*+))|(?=\r?\n|\Z))""",
+    r"""(?:"(?P<double>(?>(?:[^"\\]|\\.)*))"|'(?P<single>(?>(?:[^'\\]|\\.)*))'"""
+    r"""|(?P<plain>(?!["'])[^\n]*+))|(?=\r?\n|\Z))""",
     re.DOTALL,
 )
 _BLANK = re.compile(r"(?>(?:\s++|#[^\n]*+)*)")
 _OPEN_QUOTE = re.compile(r"""(?:export[ \t]++)?([\w.\[\]-]++)[ \t]*+[=:][ \t]*+(["'])""")
-#: What Compose would silently misread. Comments may have any encoding.
+#: Content that Compose would silently misread: (pattern, message, suggested fix). Comments may have any encoding.
 _UNREADABLE = (
     (
         re.compile(r"\x00|^(?![ \t]*+#)(?>(?:(?! #)[^\n\ufffd])*)\ufffd", re.MULTILINE),
         "This line is not UTF-8",
         "save the file as UTF-8",
     ),
-    (re.compile(r"\A[^\n\r]*+\r[^\n]++\Z"), "The lines end with CR alone", "save the file with LF or CRLF line ends"),
+    (
+        re.compile(r"\A[^\n\r]*+\r[^\n]++\Z"),
+        "The lines end with CR alone",
+        "save the file with LF or CRLF line endings",
+    ),
 )
 
 
@@ -38,9 +44,9 @@ class EnvEntry:
     name: str
     line: int
     text: str = field(repr=False)
-    """The value as it is written, without quotes."""
+    """The variable's value as it appears in the file, without the surrounding quotes."""
     is_literal: bool
-    """Whether the value is in single quotes, where ``$`` starts no variable."""
+    """True if the value is in single quotes, so that variables in it are not expanded."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,10 +55,14 @@ class EnvFile:
     text: str = field(repr=False)
     entries: tuple[EnvEntry, ...]
     bad_offset: int | None
-    """Where the first line starts that is not an assignment, if there is one."""
+    """Offset in ``text`` of the first line with a syntax error; ``None`` if the whole file is valid."""
 
     def at(self, line: int) -> FilePosition:
-        """Returns a position whose text has only the names of the variables, since any value may be a secret."""
+        """Returns a position in this env file, for use in an error message.
+
+        The result includes the file's lines, so that the error can quote them. All values are redacted, since any of
+        them may be a secret.
+        """
         names = {entry.line: f"{entry.name}={HIDDEN}" for entry in self.entries}
         lines = enumerate(self.text.split("\n"), 1)
         return FilePosition(
@@ -73,7 +83,7 @@ class EnvFile:
 
 
 def read_env_file(path: str, env: CommandEnvironment) -> EnvFile:
-    """Raises ``BadCommand`` if the file is unreadable, too large or not UTF-8."""
+    """Reads and parses a ``.env`` file. Raises ``BadCommand`` if it is unreadable, too large or not UTF-8."""
     content = env.file(path, "env-file")
     if len(content) > MAX_FILE_BYTES:
         raise refuse(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", "env-file", "put large values into a config")
@@ -100,7 +110,11 @@ def env_entries(files: Sequence[EnvFile]) -> Iterator[tuple[EnvFile, EnvEntry]]:
 
 
 def estimated_values(files: Sequence[EnvFile], outer: Mapping[str, str]) -> dict[str, str]:
-    """Returns ``outer`` with the variables that ``files`` add. Raises ``BadCommand`` if a value grows too long."""
+    """Returns the environment variables in ``outer`` plus those set in the env ``files``. ``outer`` takes precedence.
+
+    References such as ``${OTHER}`` are expanded, in an approximation of what Compose does. Raises ``BadCommand`` if an
+    expanded value is longer than ``MAX_VALUE_BYTES``.
+    """
     values = dict(outer)
     for file, entry in env_entries(files):
         value = entry.text if entry.is_literal else estimated(entry.text, values, MAX_VALUE_BYTES)

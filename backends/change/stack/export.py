@@ -90,7 +90,7 @@ async def compose_file(recorder: Recorder, stack: str) -> ExportedStack:
         raise NotFound(f"Nothing found in stack: {stack}.", status=404)
     networks = await recorder.list("/networks")
     targets = {attached["Target"] for spec in specs for attached in nested(spec, "TaskTemplate", "Networks") or ()}
-    # No listing shows the swarm IDs of the predefined networks.
+    # Predefined networks such as ``host`` have separate swarm IDs, which ``GET /networks`` does not show.
     for id in targets - {network["Id"] for network in networks}:
         with suppress(NotFound):
             networks.append(await recorder.get(f"/networks/{segment(id)}") | {"Id": id})
@@ -199,7 +199,9 @@ class _Writer:
     def __init__(self, stack: str, networks: Mapping[str, Spec], objects: Mapping[str, Spec], swarm: Spec) -> None:
         self._stack, self._networks, self._objects, self._swarm = stack, networks, objects, swarm
         self._keys: dict[tuple[str, str], str] = {}
-        """Maps (section, content) to the compose key of each top-level declaration."""
+        """The key under which each network, volume, config or secret has been declared in the compose file, by
+        (section, name and definition). It prevents duplicate declarations.
+        """
         self.sections: dict[str, Spec] = {
             name: {} for name in ("services", "networks", "volumes", "configs", "secrets")
         }
@@ -255,7 +257,7 @@ class _Writer:
             self.lost.append(f"the name {name}, which becomes {self._stack}_{key}")
         task = as_object(spec.get("TaskTemplate"))
         container, dns = as_object(task.get("ContainerSpec")), as_object(nested(task, "ContainerSpec", "DNSConfig"))
-        task.pop("ForceUpdate", None)  # a deploy keeps it
+        task.pop("ForceUpdate", None)  # a deploy leaves this field unchanged
         if task.get("Runtime") == "container":
             del task["Runtime"]
         reference, label = container.pop("Image", ""), as_object(spec.get("Labels")).pop(IMAGE_LABEL, None)

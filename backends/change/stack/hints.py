@@ -1,4 +1,6 @@
-"""Explains where ``docker stack deploy`` treats a file differently from Compose, and offers ``dnet-tui deploy``."""
+"""Explains errors and surprises that occur because ``docker stack deploy`` reads a file differently from ``docker
+compose``. Suggests ``dnet-tui deploy``, which reads the file as Compose does.
+"""
 
 from __future__ import annotations
 
@@ -29,16 +31,18 @@ from backends.state.wording import listing
 
 @dataclass(frozen=True, slots=True)
 class DeployHints:
-    """The errors and warnings about the files of one ``docker stack deploy`` command."""
+    """Builds helpful error messages and warnings about the Compose files of one ``docker stack deploy`` command."""
 
     request: StackDeploy
     files: Sequence[ComposeFile]
     env: CommandEnvironment
 
     def error(self, message: str, key: str = "") -> FlagError:
-        """Turns an error of the docker CLI or the engine into one with the line, the cause and the fix.
+        """Converts an error message from the docker CLI or the engine to an error that gives the line in the Compose
+        file, the cause and a suggested fix.
 
-        ``key`` is the offending key of the service that the message names, if known.
+        ``key`` is the offending setting, if known, such as ``ports``. It is relative to the service that the message
+        names.
         """
         message = " ".join(message.split())
         error = compose_only_error(message, self.files, self._offer()) or unbuilt_image(message, self.files)
@@ -55,25 +59,31 @@ class DeployHints:
         return replace(error, message=redacted_text(error.message))
 
     def warnings(self) -> Iterator[str]:
-        """Yields the warnings about files that docker accepts."""
+        """Yields warnings about likely mistakes that the docker CLI accepts silently, such as unset variables."""
         for path, names in self._unread().items():
             yield f"{_not_read(path, names)}. To use it, {self._offer()}."
         for file in self.files:
             yield from variable_warnings(file, self.env.environ)
             yield from invisible_warnings(file)
             yield from (
-                f"{text} For the meaning it has in Compose, {self._offer()}." for text in misread_features(file)
+                f"{text} To have it interpreted as docker compose does, {self._offer()}."
+                for text in misread_features(file)
             )
 
     def _position(self, path: str) -> FilePosition | None:
-        """Returns where a key is written last, or else the nearest of its parents."""
+        """Returns the position of a key, such as ``services.web.ports``, in the last Compose file that defines it.
+
+        If no file has the key, looks for its parent (``services.web``), and so on.
+        """
         for file in reversed(self.files):
             if entry := entry_at(file.root, path):
                 return file.position(entry[1])
         return self._position(path.rpartition(".")[0]) if "." in path else None
 
     def _with_env_file(self, error: FlagError) -> FlagError:
-        """Adds to an error that its line uses a variable from a ``.env`` file, if that is so."""
+        """If the line that caused ``error`` uses a variable that is set only in a ``.env`` file, extends the error to
+        say that ``docker stack deploy`` does not read that file. Otherwise returns ``error`` unchanged.
+        """
         line = ""
         for file in self.files:
             if error.file is not None and error.file.path == file.path:
@@ -85,7 +95,11 @@ class DeployHints:
         return error
 
     def _unread(self) -> dict[str, list[str]]:
-        """Returns, for each ``.env`` file, the variables that it sets, the files use and the environment lacks."""
+        """Finds the variables that the Compose files use but that are set only in a ``.env`` file, which ``docker stack
+        deploy`` ignores.
+
+        Returns ``{path of the .env file: variable names}``.
+        """
         unread: dict[str, list[str]] = {}
         for path in self._env_files():
             known = {*self.env.environ, *(name for names in unread.values() for name in names)}
@@ -96,20 +110,24 @@ class DeployHints:
         return unread
 
     def _env_files(self) -> list[str]:
-        """Returns the path of the ``.env`` beside the first file, then that in the working directory if it differs."""
+        """Returns the paths where the user may expect a ``.env`` file to be read: next to the first Compose file, and
+        in the working directory. If both are the same, the list has one entry.
+        """
         first = self.files[0].path
         beside = self.env.absolute(os.path.join(os.path.dirname(first), ".env"))
         relative = os.path.relpath(beside, self.env.absolute("."))
         return list(dict.fromkeys((beside if relative.startswith("..") else relative, ".env")))
 
     def _offer(self) -> str:
-        """Returns the suggestion to run the ``dnet-tui deploy`` command that corresponds to this one."""
+        """Returns the text ``run dnet-tui deploy …``, with arguments equivalent to those of this ``docker stack
+        deploy``.
+        """
         options, words = self.request.options, list[str]()
         for text, file in zip(self.request.list_values("compose-file"), self.files, strict=True):
             words += ["-c", file.path if text.startswith("~") else text]
         beside, *others = self._env_files()
         if others and others[0] in self._unread():
-            # Naming one env file turns off the default, and the last one takes precedence.
+            # With any ``--env-file``, the default ``.env`` is not read, so name both. The last one takes precedence.
             for path in (*others, beside):
                 words += ["--env-file", path] if os.path.isfile(self.env.absolute(path)) else []
         words += [f"--{name}" for name in ("prune", "with-registry-auth") if options.flag(name)]
@@ -122,7 +140,10 @@ def _not_read(path: str, names: Sequence[str]) -> str:
 
 
 def _assigned(path: str, env: CommandEnvironment) -> set[str]:
-    """Returns the names to which an env file gives a value. Returns none if it is missing or unreadable."""
+    """Returns the names of the variables that have a non-empty value in the env file at ``path``.
+
+    The set is empty if the file is missing or unreadable.
+    """
     try:
         return (
             {entry.name for entry in read_env_file(path, env).entries if entry.text} if os.path.isfile(path) else set()
@@ -132,7 +153,9 @@ def _assigned(path: str, env: CommandEnvironment) -> set[str]:
 
 
 def _used(file: ComposeFile) -> Iterator[str]:
-    """Yields the variables that a file interpolates, or passes on to a service."""
+    """Yields the names of the environment variables that a Compose file uses, either as ``${NAME}`` or as an
+    ``environment`` entry without a value.
+    """
     for node in scalars(file.root):
         yield from (use.name for use in nested_substitutions(node.value))
     yield from (name for _, name, node in empty_variables(file.root) if "=" not in node.value)

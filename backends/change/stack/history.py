@@ -1,4 +1,7 @@
-"""Plans and writes a stack's next revision, and the removal of its oldest ones."""
+"""Saves a stack's state as a new revision after each deploy, and removes the oldest revisions.
+
+A revision is a copy of the stack's service specs, stored in a swarm config, that ``dnet-tui rollback`` can restore.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,11 @@ def operator() -> str:
 
 
 def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
-    """Returns ``RevisionData.declared`` for specs that use exactly the secrets and configs that their file names."""
+    """Maps each place where the service ``specs`` mount a secret or config to the name of that secret or config.
+
+    For example, ``{"shop_db secret /run/secrets/password": "shop_password"}``. The result is stored as
+    ``RevisionData.declared``, so the specs must use the names that the Compose file asks for.
+    """
     return {
         reference_key(spec["Name"], noun, entry): entry[f"{noun}Name"]
         for spec in specs
@@ -88,16 +95,20 @@ def _data(
 
 
 def without_revision(state: StackState) -> StackChange:
-    """Returns the ``StackChange`` of a command that records nothing, such as a restart."""
+    """Returns the ``StackChange`` for a command, such as a restart, that locks a stack but saves no new revision."""
     return StackChange(state.name, state.newest.id if state.newest else "", depends_on=state.data.depends_on)
 
 
 def plan_revision(
     recorder: Recorder, state: StackState, action: str, depends_on: DependsOn, declared: Mapping[str, str]
 ) -> tuple[Revision, ...]:
-    """Adds the next revision to the plan in ``recorder``. Returns the existing revisions that are kept.
+    """Extends the plan of a stack command, in ``recorder``, to save the stack's new state as a revision for later
+    rollbacks.
 
-    Call it after the command's writes are queued. Raises ``BadCommand`` if the revision would be too large.
+    If no revision holds the stack's current state, that state is saved too. The oldest revisions are removed; the
+    return value lists the existing revisions that remain.
+
+    Call this after the command's own API requests are queued. Raises ``BadCommand`` if the revision would be too large.
     """
     writes, specs = [step for step in recorder.steps if not step.reads], state.specs
     planned = {str(nested(step.body, "Name")): step.body for step in writes if step.parsed.collection == "services"}
@@ -143,13 +154,21 @@ def plan_revision(
 
 
 def _declared_except(services: Container[str], new: Mapping[str, str], old: Mapping[str, str]) -> dict[str, str]:
-    """Returns ``RevisionData.declared`` after a deploy that has not reached ``services``."""
+    """Merges two maps of the secrets and configs that a stack's services mount (see ``RevisionData.declared``).
+
+    ``services`` names the services that a deploy did not update. Their entries come from ``old``, and all others from
+    ``new``.
+    """
     kept = {key: name for key, name in old.items() if key.partition(" ")[0] in services}
     return {key: name for key, name in new.items() if key.partition(" ")[0] not in services} | kept
 
 
 def _is_outdated(state: StackState, depends_on: DependsOn, declared: Mapping[str, str]) -> bool:
-    """Returns whether a command that changes no service must still record a revision."""
+    """Returns whether the stack needs a new revision (saved state) even though the command changes no service.
+
+    That is the case if there is no revision yet, or if the newest one failed. It is also the case if the newest one
+    differs from the running services, or has other dependencies, secrets or configs than the command.
+    """
     if state.newest is None or state.newest.status == RevisionStatus.FAILED:
         return bool(state.services)
     dependencies = {name: conditions for name, conditions in depends_on.items() if conditions}
@@ -157,19 +176,23 @@ def _is_outdated(state: StackState, depends_on: DependsOn, declared: Mapping[str
 
 
 def removal(kind: str, id: str, name: str) -> ApiCall:
-    """Returns the request that removes a secret or config that nothing needs any more."""
+    """Returns the API request that deletes an obsolete secret or config as clean-up after a deploy."""
     effect = PredictedEffect(Action.REMOVE, kind, name, id, housekeeping=True)
     return ApiCall("DELETE", f"/{kind}s/{segment(id)}", missing_ok=True, effects=(effect,))
 
 
 async def _write(engine: Lookup, stack: str, number: int, status: RevisionStatus, data: bytes) -> str:
-    """Stores a revision, and returns the ID of its config. Raises ``BackendError``."""
+    """Creates the swarm config that stores one revision of a stack, and returns its ID. Raises ``BackendError``."""
     body = config_spec(stack, number, status) | {"Data": base64.b64encode(data).decode()}
     return str(nested(await engine.call("POST", "/configs/create", body=body), "ID"))
 
 
 async def record_baseline(engine: Lookup, change: StackChange, *, after_crash: bool) -> None:
-    """Stores the state before the change. Raises ``BackendError``."""
+    """Saves the stack's state from before ``change`` as a revision, so that the change can be rolled back.
+
+    ``after_crash`` means that the previous change to the stack was interrupted. The revision is then marked as possibly
+    broken. Raises ``BackendError``.
+    """
     data = change.baseline
     if after_crash:
         planned = msgspec.json.decode(gzip.decompress(data), type=RevisionData)
@@ -178,9 +201,10 @@ async def record_baseline(engine: Lookup, change: StackChange, *, after_crash: b
 
 
 async def record(engine: Lookup, change: StackChange, command: str, unsent: Collection[str] | None) -> str:
-    """Stores the stack's current state as the planned revision, and returns its ID. Raises ``BackendError``.
+    """Saves the stack's state after ``change`` as a new revision. Returns the ID of the swarm config that stores it.
 
-    If the change has stopped partway, ``unsent`` names the services that it has not reached.
+    ``unsent`` is ``None`` if the whole change was sent. Otherwise it names the services that were not updated, and the
+    revision is marked as failed. Raises ``BackendError``.
     """
     state = await read_stack(engine, change.name, None if unsent else ())
     declared = _declared_except(unsent or (), change.declared, state.data.declared)
@@ -190,7 +214,10 @@ async def record(engine: Lookup, change: StackChange, command: str, unsent: Coll
 
 
 async def set_status(engine: Lookup, id: str, status: RevisionStatus) -> None:
-    """Stores the result of a revision's rollout. Raises ``BackendError``."""
+    """Sets the status label, such as ``deployed`` or ``failed``, on the swarm config that stores a stack revision.
+
+    Raises ``BackendError``.
+    """
     config = as_object(await engine.call("GET", f"/configs/{segment(id)}"))
     spec = {**config["Spec"], "Labels": {**config["Spec"]["Labels"], STATUS_LABEL: status.value}}
     await engine.call(

@@ -1,4 +1,4 @@
-"""Finds the variables in a value, such as ``${TAG:-latest}``."""
+"""Finds and expands variable references, such as ``${TAG:-latest}``, in the values of Compose files and env files."""
 
 from __future__ import annotations
 
@@ -19,10 +19,12 @@ class Substitution:
     operator: str = ""
     """``:-``, ``-``, ``:?``, ``?``, ``:+``, ``+`` or empty."""
     argument: str = field(default="", repr=False)
-    """The text after the operator."""
+    """The text after the operator: ``latest`` in ``${TAG:-latest}``."""
 
     def is_missing(self, values: Mapping[str, str]) -> bool:
-        """Returns whether the variable is unset, or empty where the operator treats that alike."""
+        """Returns whether the variable is not set in ``values``. With an operator that starts with a colon, as in
+        ``${TAG:-latest}``, an empty value also counts as not set.
+        """
         return self.name not in values or (self.operator.startswith(":") and not values[self.name])
 
     def takes_argument(self, values: Mapping[str, str]) -> bool:
@@ -30,7 +32,7 @@ class Substitution:
 
 
 def substitutions(text: str) -> Iterator[Substitution]:
-    """Yields the outermost variables of ``text``."""
+    """Yields the variable references in ``text``, but not nested ones: for ``${A:-${B}}``, only ``A``."""
     end = 0
     while match := _START.search(text, end):
         end = match.end()
@@ -49,7 +51,11 @@ def substitutions(text: str) -> Iterator[Substitution]:
 
 
 def nested_substitutions(text: str, values: Mapping[str, str] | None = None, depth: int = 0) -> Iterator[Substitution]:
-    """Also yields the variables within defaults; with ``values``, only within the defaults that apply."""
+    """Yields the variable references in ``text``, including nested ones: for ``${A:-${B}}``, both ``A`` and ``B``.
+
+    If the variables' ``values`` are given, a nested reference is yielded only if it would be used. In the example,
+    ``B`` is skipped if ``A`` has a value.
+    """
     for use in substitutions(text):
         yield use
         if depth < _MAX_NESTING and (values is None or use.takes_argument(values)):
@@ -57,7 +63,10 @@ def nested_substitutions(text: str, values: Mapping[str, str] | None = None, dep
 
 
 def estimated(text: str, values: Mapping[str, str], limit: int = 1 << 20, depth: int = 0) -> str:
-    """Interpolates ``text``, but stops once the result is longer than ``limit``."""
+    """Expands the variable references in ``text`` using ``values``, approximately as Compose does.
+
+    Stops early, and returns an incomplete result, once the result is longer than ``limit`` characters.
+    """
     result, end = "", 0
     for use in substitutions(text):
         result += text[end : use.start].replace("$$", "$")

@@ -14,12 +14,14 @@ _CHARACTERS = "\u00a0\u00ad\u1680\u2000-\u200f\u202a-\u202f\u205f-\u2064\u2066-\
 _INVISIBLE = re.compile(f"[{_CHARACTERS}]")
 #: An invisible character in a line's indentation or key, or directly after the key's colon.
 _IN_SYNTAX = re.compile(rf"[ -]*+(?:[\w.-]++ *+:?)?[{_CHARACTERS}]")
-#: YAML allows these nowhere, and its error has no line.
+#: Control characters that are invalid anywhere in YAML. The parser's error for them has no line number.
 _CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f]")
 
 
 def invisible_cause(error: FlagError, files: Sequence[ComposeFile]) -> FlagError | None:
-    """Returns an error that names the invisible character behind the docker CLI's ``error``, if there is one."""
+    """Checks whether an invisible character in a Compose file, such as a no-break space, may have caused the docker
+    CLI's ``error``. If so, returns a new error that points at the character. Otherwise returns ``None``.
+    """
     for file in files:
         if control := _CONTROL.search(file.text):
             lines = f"{file.text[: control.start()]}x".splitlines()
@@ -28,7 +30,7 @@ def invisible_cause(error: FlagError, files: Sequence[ComposeFile]) -> FlagError
         if error.file is not None and error.file.path != file.path:
             continue
         line = error.file.line if error.file is not None else 0
-        # A parser notices the damage on the same line or later; other errors are reported at a key above it.
+        # A syntax error is reported on the character's line or later. Other errors may be reported at a key above it.
         places = [place for place in _in_syntax(file) if file.root is not None or place[0] <= line]
         if line and (own := _INVISIBLE.search(file.text.splitlines()[line - 1].partition(" #")[0])):
             places.append((line, own.start(), own[0]))
@@ -39,13 +41,17 @@ def invisible_cause(error: FlagError, files: Sequence[ComposeFile]) -> FlagError
 
 
 def invisible_warnings(file: ComposeFile) -> Iterator[str]:
-    """Yields a warning if a file that docker accepts has an invisible character where YAML syntax was meant."""
+    """Yields a warning if a Compose file has an invisible character, such as a no-break space, in its indentation or in
+    a key. The docker CLI may accept such a file, but reads the character as part of a name or value.
+    """
     if first := next(_in_syntax(file), None):
         yield f"Line {first[0]}: {_name(first[2])} is read as part of a name or value; {_fix(first[2])}."
 
 
 def _in_syntax(file: ComposeFile) -> Iterator[tuple[int, int, str]]:
-    """Yields (line, column, character) for the invisible characters that are not part of a text or a comment."""
+    """Yields (line, column, character) for invisible characters in a YAML file's indentation and keys, or directly
+    after a key's colon. Comments and the content of multi-line strings are skipped.
+    """
     if not _INVISIBLE.search(file.text):
         return
     texts = {

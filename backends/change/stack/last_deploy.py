@@ -34,10 +34,14 @@ class LastDeploy:
     """Salt for hashing the service spec values, so that equal values have different hashes in different deploy records.
     """
     values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """Short digests of the spec values, keyed by service and then by path."""
+    """A short hash of each setting in the deployed service specs, as ``{service name: {path in the spec: hash}}``."""
 
     def manual_changes(self, name: str, before: Spec, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Returns the spec paths of the manual edits to service ``name`` that deploying ``after`` would overwrite."""
+        """Finds the settings of service ``name`` that were changed manually since the last deploy, and that a new
+        deploy would overwrite. Returns their paths in the spec.
+
+        ``before`` is the service's current spec, and ``after`` is the spec about to be deployed.
+        """
         digests = self.values.get(name)
         if digests is None:
             return frozenset()

@@ -48,7 +48,7 @@ def checked_file(path: str, content: bytes, environ: Mapping[str, str]) -> Compo
     try:
         _measure(file, environ)
     except yaml.YAMLError as error:
-        # The docker CLI reports syntax errors. libyaml looks ahead, and may reach its own limit before ours.
+        # The docker CLI reports syntax errors. libyaml reads ahead, so it may hit its own depth limit before ours.
         if isinstance(error, yaml.MarkedYAMLError) and "nesting depth" in str(error.problem):
             raise _refusal(file, error.problem_mark, *_TOO_DEEP) from None
     return file

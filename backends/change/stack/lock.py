@@ -1,7 +1,8 @@
-"""The lock that keeps two changes to one stack from interleaving.
+"""A swarm-wide lock that prevents two dnet-tui sessions from changing the same stack at the same time.
 
-It is a config, because the swarm lets only one of several requests create a name. Its holder keeps updating a label,
-so that others can tell a lock in use from one that a crashed process has left.
+The lock is a swarm config with a fixed name. Config names are unique, so only one process can create it. The holder
+regularly updates a label on the config. Others can thus tell a lock that is in use from one left behind by a crashed
+process.
 """
 
 from __future__ import annotations
@@ -30,11 +31,14 @@ _USER, _PROCESS, _RENEWAL = (f"{LOCK_LABEL}.{name}" for name in ("user", "proces
 
 
 class LockUnavailable(BackendError):
-    """Someone else holds the lock of a stack."""
+    """Raised when a stack cannot be locked, usually because someone else is changing it."""
 
 
 def _process_table() -> str:
-    """Identifies the set of processes to which this one belongs; empty if it is unknown."""
+    """Returns an ID for this machine's current boot and this process's PID namespace; empty if it cannot be read.
+
+    A PID stored in a lock can be checked only by a process that has the same ID.
+    """
     try:
         return f"{Path('/proc/sys/kernel/random/boot_id').read_text().strip()}/{os.stat('/proc/self/ns/pid').st_ino}"
     except OSError:
@@ -56,7 +60,10 @@ def _holder_has_ended(labels: Spec) -> bool:
 
 
 async def remove_dead_locks(engine: Lookup) -> None:
-    """Removes the locks whose processes have ended on this machine. If that fails, they are left to expire."""
+    """Removes stack locks (swarm configs) that were left behind by dnet-tui processes on this machine that have exited.
+
+    Engine errors are ignored, since such locks also expire on their own.
+    """
     with contextlib.suppress(BackendError):
         for config in await list_objects(engine, "configs", LOCK_LABEL):
             if _holder_has_ended(as_object(nested(config, "Spec", "Labels"))):
@@ -69,14 +76,16 @@ class StackLock:
         labels = {LOCK_LABEL: stack, _USER: operator(), _PROCESS: f"{_process_table()} {os.getpid()} {self._token}"}
         self._spec: Spec = {"Name": object_name(stack, "lock"), "Labels": labels, "Data": "Cg=="}
         self.was_abandoned = False
-        """True if the lock was taken from a holder that had died."""
+        """True if acquiring the lock required removing a stale one, whose holder had exited or stopped renewing it."""
         self._renewed = 0.0
         self._renewing = asyncio.Lock()
         self._heartbeat: asyncio.Task[None] | None = None
 
     async def acquire(self) -> None:
-        """Raises ``LockUnavailable`` if the lock is in use, and ``BackendError`` for other failures."""
-        # Its name tells other changes in this process that this one is in use.
+        """Locks the stack. Raises ``LockUnavailable`` if someone else holds the lock, and ``BackendError`` for other
+        failures.
+        """
+        # The asyncio task is named after the lock's token, so other changes in this process can see that it is held.
         self._heartbeat = self._heartbeat or asyncio.create_task(self._keep_renewing(), name=self._token)
         for _ in range(3):
             self._renewed = time.time()
@@ -117,9 +126,12 @@ class StackLock:
                 await self.confirm()
 
     async def confirm(self) -> None:
-        """Renews the lock if that is due. Raises ``BackendError`` unless the lock is certainly still held.
+        """Makes sure that this process still holds the stack's lock, and renews the lock if ``_RENEW_INTERVAL`` has
+        passed.
 
-        The wall clock is used because the monotonic one stands still while the machine is suspended.
+        Raises ``BackendError`` if the lock was lost or could not be renewed. The interval is measured with the wall
+        clock, because the monotonic clock stops while the machine is suspended, and the lock may expire during that
+        time.
         """
         async with self._renewing:
             now, path = time.time(), f"/configs/{segment(self._id)}"

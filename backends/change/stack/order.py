@@ -1,4 +1,4 @@
-"""Orders the writes to a stack's services by their dependencies."""
+"""Sorts the API requests that create or update a stack's services according to their ``depends_on`` settings."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ STARTED, HEALTHY, COMPLETED = "service_started", "service_healthy", "service_com
 
 
 def inverted(depends_on: DependsOn) -> DependsOn:
-    """Returns the dependencies for stopping a stack: each service waits for those that depend on it."""
+    """Reverses a stack's ``depends_on`` graph, to get the order for stopping it.
+
+    If ``web`` depends on ``db``, then in the result ``db`` depends on ``web``, so that ``web`` is stopped first.
+    """
     result: dict[str, dict[str, str]] = {}
     for name, conditions in depends_on.items():
         for dependency, condition in conditions.items():
@@ -23,13 +26,17 @@ def inverted(depends_on: DependsOn) -> DependsOn:
 
 
 def in_dependency_order(steps: Sequence[ApiCall], depends_on: DependsOn, awaited: Collection[str]) -> list[ApiCall]:
-    """Moves the writes that create or update services to the end, each after its dependencies.
+    """Sorts API requests so that each service is created or updated after the services that it depends on. All other
+    requests come first.
 
-    A write waits for each dependency whose condition is in ``awaited``, also through services that are not written.
+    Also sets each service request's ``waits_for`` to the dependencies that must be ready before it is sent: those whose
+    ``depends_on`` condition is in ``awaited``. If a dependency has no request of its own, the services that it would
+    have waited for are included too.
     """
     is_service = [step.method == "POST" and step.parsed.collection == "services" for step in steps]
     writes = {str(nested(step.body, "Name")): step for step, chosen in zip(steps, is_service, strict=True) if chosen}
-    # For each service: how many waits and how many services precede it, and what it waits for.
+    # ``ranks`` has the number of waits, and of services, on the longest dependency chain before each service.
+    # ``waits`` has the services that each service waits for.
     ranks: dict[str, tuple[int, int]] = {}
     waits: dict[str, set[str]] = {}
     left = {*writes, *depends_on, *(name for conditions in depends_on.values() for name in conditions)}

@@ -36,7 +36,10 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
 def summary(
     title: str, request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled, no_change: str
 ) -> PlanSummary:
-    """Describes what a command does to each service of a stack. ``no_change`` is the result if it changes none."""
+    """Builds the preview of a stack command, which shows what will happen to each service.
+
+    ``no_change`` is the text to show after the stack's name if there is nothing to do, such as ``is already stopped``.
+    """
     stack = compiled.stack or StackChange(request.name)
     outcomes = tuple(_outcomes(request, snapshot, compiled))
     undone = {service.name for service in snapshot.services.values() if service.is_rolled_back}
@@ -57,7 +60,7 @@ def summary(
     facts = [("creates", listing(created, 8))] if created else []
     facts += [("labels", listing(updated, 8))] if updated else []
     waits = [f"{_name(step)} for {listing(step.waits_for)}" for step in compiled.writes if step.waits_for]
-    facts += [("waits", f"{'; '.join(waits)}; a failure stops there")] if waits else []
+    facts += [("waits", f"{'; '.join(waits)}; stops if a dependency fails")] if waits else []
     facts += stack.facts
     if request.options.flag("rollback-on-failure"):
         then = f"rolls back to revision {stack.undo}" if stack.undo else "stops; there is no revision to roll back to"
@@ -140,7 +143,11 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
 
 
 def _masked(change: FieldChange, stack: StackChange | None) -> FieldChange:
-    """Hides secret variables in a new value. The old value may have an older secret in the same place."""
+    """Redacts the values of secret variables in a changed service setting, before it is shown in a preview.
+
+    If the new value contains a secret, the old value is hidden entirely, because it may contain an earlier secret that
+    dnet-tui does not know.
+    """
     if stack is None:
         return change
     before, after = (stack.masked(value, change.path) for value in (change.before, change.after))

@@ -28,7 +28,8 @@ _UNORDERED = frozenset(
 def reconciled_spec(before: Spec, posted: Spec, networks: Mapping[str, str], api_version: str = "") -> Spec:
     """Returns the service spec that a stack deploy should send, adjusted to avoid needless task restarts.
 
-    If the new spec ``posted`` only writes a setting differently, the form in the current spec ``before`` is kept.
+    ``before`` is the current spec, and ``posted`` is the spec that the docker CLI built. Where they differ only
+    cosmetically, such as in the order of ``Env``, the form in ``before`` is kept.
     """
     after = normalized(posted, api_version)
     task = ensure_dict(after, "TaskTemplate")

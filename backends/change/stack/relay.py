@@ -31,7 +31,7 @@ class CliRequest:
     """The request path without the version prefix, including the query string."""
     body: Json = field(default=None, repr=False)
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """HTTP headers with registry credentials."""
+    """The request's ``X-Registry-Auth`` header, if it has one. Other headers are dropped."""
 
 
 CliHandler = Callable[[CliRequest], Awaitable[Json]]

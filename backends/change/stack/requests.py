@@ -45,7 +45,11 @@ class StackDeploy(SingleTargetRequest):
     )
 
     def to_repeat(self) -> Self:
-        """Returns the command without the flags that switch off a safeguard, which are meant for one deploy."""
+        """Returns this deploy command as it should be saved for running again later.
+
+        ``--reset-rotated`` and ``--skip-checks`` are removed, because they turn off safety checks and are meant for a
+        single deploy.
+        """
         values = {name: texts for name, texts in self.options.items if name not in ("reset-rotated", "skip-checks")}
         return replace(self, options=OptionSet.of(self.flags, values))
 

@@ -1,6 +1,6 @@
-"""A stack's revisions: their format, and how they are read and compared.
+"""Reads and compares stack revisions: the copies of a stack's service specs that dnet-tui saves for rollbacks.
 
-Each revision is a config in the swarm, with the stack's label. Its data is gzip-compressed JSON.
+Each revision is stored as gzip-compressed JSON in a swarm config that has the stack's label.
 """
 
 from __future__ import annotations
@@ -39,30 +39,35 @@ class RevisionStatus(StrEnum):
     DEPLOYED = "deployed"
     FAILED = "failed"
     UNCONFIRMED = "unconfirmed"
-    """The change was sent, but nobody has waited for its result."""
+    """The deploy was sent, but dnet-tui has not seen whether it succeeded, for example because of ``--detach``."""
     BASELINE = "baseline"
-    """The state of the stack before a change, recorded because no revision had it."""
+    """The revision is not the result of a deploy. It holds the stack's state just before a change, which was saved
+    because no earlier revision matched that state.
+    """
 
 
 class RevisionData(msgspec.Struct, frozen=True, kw_only=True):
-    """The stored content of a revision."""
+    """The state of a stack, as dnet-tui saves it in a swarm config after each deploy to allow rollbacks."""
 
     format: int = FORMAT
     user: str = ""
-    """``NAME@HOST`` of whoever recorded it."""
+    """``NAME@HOST`` of the user who ran the command that saved this revision of the stack."""
     action: str = ""
     command: str = ""
     suspect: bool = False
-    """True for a baseline that may be broken: it follows a failed or killed deploy, or precedes a rollback."""
+    """True if this saved state may be broken, so that it is never chosen automatically for a rollback. It applies to a
+    state that was found after a failed or interrupted deploy, or just before a rollback.
+    """
     services: dict[str, dict[str, Any]] = {}
     """Service specs by name, with network names in place of IDs."""
     networks: dict[str, dict[str, Any]] = {}
-    """The stack's own networks by name, as bodies of create requests."""
+    """The stack's own networks by name, each as the request body that would create it again."""
     depends_on: dict[str, dict[str, str]] = {}
     declared: dict[str, str] = {}
-    """The name of the secret or config that the Compose file asked for, by ``reference_key``.
+    """For each place where a service mounts a secret or config (see ``reference_key``), the name of the secret or
+    config that matches the Compose file.
 
-    It differs from the one in ``services`` after a rotation by hand.
+    The spec in ``services`` has a different name if someone has rotated the secret or config manually.
     """
 
 
@@ -70,28 +75,30 @@ class RevisionData(msgspec.Struct, frozen=True, kw_only=True):
 class Revision:
     id: str
     name: str
-    """Name of the config that stores it."""
+    """Name of the swarm config that stores this revision of the stack."""
     number: int
     status: str
     created: float | None
     data: RevisionData = field(repr=False)
-    """Empty if there is a ``problem``."""
+    """The saved state of the stack; empty if it could not be decoded (see ``problem``)."""
     problem: str = ""
-    """Why it cannot be read, as a sentence fragment."""
+    """Why the revision cannot be decoded, such as ``its data is damaged``; empty if it can."""
 
     @property
     def is_usable(self) -> bool:
-        """Whether dnet-tui may choose it as the target of a rollback."""
+        """Whether a rollback may choose this revision automatically: it is readable, and neither failed nor possibly
+        broken.
+        """
         return not self.problem and self.status != RevisionStatus.FAILED and not self.data.suspect
 
 
 @dataclass(frozen=True, slots=True)
 class StackState:
-    """A stack as it is in the swarm now, with its revisions."""
+    """A stack's current services and networks, together with its revisions (the states saved by earlier deploys)."""
 
     name: str
     revisions: tuple[Revision, ...]
-    """Oldest first."""
+    """The stack's saved revisions, oldest first."""
     services: Mapping[str, Spec] = field(repr=False)
     """The inspect data of the stack's services, by name."""
     networks: Sequence[Spec] = field(repr=False)
@@ -112,17 +119,26 @@ class StackState:
 
     @property
     def specs(self) -> dict[str, Spec]:
-        """The current service specs, in the form that a revision stores. Stopping a stack does not change them."""
+        """The stack's current service specs by name, in the form in which they are saved for rollbacks.
+
+        Network IDs are replaced with names. A service that ``dnet-tui stop`` has stopped appears as it was before the
+        stop.
+        """
         names = self.network_names
         return {name: with_targets(started(item["Spec"]), names) for name, item in sorted(self.services.items())}
 
     @property
     def drift(self) -> tuple[ServiceChange, ...] | None:
-        """What has changed since the newest revision; ``None`` if there is no readable one."""
+        """The differences between the running services and the stack's newest saved revision.
+
+        ``None`` if there is no revision, or if the newest one cannot be read.
+        """
         return None if self.newest is None or self.newest.problem else differences(self.data.services, self.specs)
 
     def manual_changes(self, name: str, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Returns the paths of the values of a service that were changed by hand, and that ``after`` overwrites."""
+        """Finds the settings of service ``name`` that were changed manually since the last deploy, and that deploying
+        the spec ``after`` would overwrite. Returns their paths in the spec.
+        """
         if name not in self.data.services or name not in self.services:
             return frozenset()
         ids = {network_name: id for id, network_name in self.network_names.items()}
@@ -133,17 +149,21 @@ class StackState:
         return by_hand & {change.path for change in changes(current, after)}
 
     def changes_of(self, revision: Revision) -> tuple[ServiceChange, ...] | None:
-        """Returns what a revision has changed; ``None`` if it or its predecessor is unreadable or no longer kept."""
+        """Returns how the services in ``revision`` differ from those in the stack's previous revision.
+
+        Returns ``None`` if either revision cannot be read, or if the previous one has been deleted.
+        """
         specs = {each.number: each.data.services for each in self.revisions if not each.problem}
         is_first = revision.number == 1 and revision.status != RevisionStatus.BASELINE
         before = {} if is_first else specs.get(revision.number - 1)
         return None if before is None or revision.problem else differences(before, revision.data.services)
 
     def default_target(self) -> Revision | None:
-        """Returns the revision that a rollback without a number restores.
+        """Returns the revision that ``dnet-tui rollback STACK`` restores if no revision number is given.
 
-        After a failed deploy, that is the last one that did not fail. Otherwise it is the last such revision that
-        differs from the current state, so changes by hand are undone first.
+        Only revisions with ``is_usable`` set are considered. After a failed deploy, the newest of them is chosen.
+        Otherwise, the newest that differs from the running services is chosen. So if someone has changed a service
+        manually, a rollback first returns to the last deploy.
         """
         usable, specs = [revision for revision in reversed(self.revisions) if revision.is_usable], self.specs
         if self.newest is not None and self.newest.status == RevisionStatus.FAILED:
@@ -152,21 +172,28 @@ class StackState:
 
 
 def with_targets(spec: Spec, targets: Mapping[str, str]) -> Spec:
-    """Returns a service spec with its networks' names or IDs replaced according to ``targets``."""
+    """Returns a service spec in which each attached network's ``Target`` is replaced using the mapping ``targets``.
+    This converts network IDs to names, or names to IDs.
+    """
     task = as_object(spec.get("TaskTemplate"))
     attached = [{**each, "Target": targets.get(each["Target"], each["Target"])} for each in task.get("Networks") or ()]
     return {**spec, "TaskTemplate": {**task, "Networks": attached}} if attached else spec
 
 
 def references(spec: Spec) -> Iterator[tuple[str, Spec]]:
-    """Yields (``Secret`` or ``Config``, entry) for each secret and config that a service spec uses."""
+    """Yields ``(kind, entry)`` for each entry in a service spec's ``Secrets`` and ``Configs``. ``kind`` is ``"Secret"``
+    or ``"Config"``.
+    """
     for noun in ("Secret", "Config"):
         for entry in nested(spec, "TaskTemplate", "ContainerSpec", f"{noun}s") or ():
             yield noun, entry
 
 
 def reference_key(service: str, noun: str, entry: Spec) -> str:
-    """Identifies the place where a service mounts a secret or config, whichever version is mounted there."""
+    """Returns a key for the place where a service mounts a secret or config: ``shop_db secret /run/secrets/password``.
+
+    The key is based on the path in the container, so it stays the same when the secret or config is rotated.
+    """
     path = posixpath.join("/run/secrets" if noun == "Secret" else "/", str(nested(entry, "File", "Name") or ""))
     return f"{service} {noun.lower()} {path}"
 
@@ -176,7 +203,12 @@ def _changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
 
 
 def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[ServiceChange, ...]:
-    """Compares two sets of service specs. Secrets in the result are redacted, and a forced restart does not count."""
+    """Compares two sets of service specs, each keyed by service name. Returns the created, removed and changed
+    services.
+
+    Secret values in the result are redacted. A change to ``ForceUpdate`` alone, which only restarts the tasks, is
+    ignored.
+    """
     result = []
     for name in sorted(before.keys() | after.keys()):
         if name not in before or name not in after:
@@ -187,7 +219,12 @@ def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[
 
 
 def object_name(stack: str, suffix: str) -> str:
-    """Returns the name of one of dnet-tui's configs for a stack. Docker allows 64 characters of a limited set."""
+    """Returns the name of a swarm config in which dnet-tui stores a stack's lock or revision, such as
+    ``dnet-tui.shop.lock``.
+
+    Docker limits config names to 64 characters from a restricted set. A stack name that does not fit is shortened, and
+    a hash is appended.
+    """
     if not re.fullmatch(r"[\w.-]{1,40}", stack, re.ASCII):
         digest = blake2b(stack.encode(errors="replace"), digest_size=6).hexdigest()
         stack = f"{re.sub(r'[^a-zA-Z0-9]', '-', stack)[:27]}-{digest}"
@@ -199,7 +236,7 @@ def encoded(data: RevisionData) -> bytes:
 
 
 def config_spec(stack: str, number: int, status: RevisionStatus) -> Spec:
-    """Returns the spec of the config for a revision, without its data."""
+    """Returns the name and labels of the swarm config that stores revision ``number`` of a stack."""
     labels = {STACK_LABEL: stack, REVISION_LABEL: str(number), STATUS_LABEL: status.value}
     return {"Name": object_name(stack, f"revision-{number}"), "Labels": labels}
 
@@ -218,7 +255,10 @@ def _decoded(text: str) -> tuple[RevisionData, str]:
 
 
 def revision_of(config: Spec) -> Revision | None:
-    """Decodes a config's inspect data; ``None`` if the config is not a revision."""
+    """Decodes the stack revision that is stored in a swarm config, given the config's inspect JSON.
+
+    Returns ``None`` if the config does not hold a revision.
+    """
     spec = as_object(config.get("Spec"))
     labels = as_object(spec.get("Labels"))
     number = str(labels.get(REVISION_LABEL, ""))
@@ -231,13 +271,13 @@ def revision_of(config: Spec) -> Revision | None:
 
 
 async def list_objects(engine: Lookup, collection: str, *labels: str) -> list[Spec]:
-    """Lists the objects that have all of ``labels``. Raises ``BackendError``."""
+    """Lists the Docker objects of a type, such as ``configs``, with all of ``labels``. Raises ``BackendError``."""
     listed: Any = await engine.call("GET", f"/{collection}{query(filters=filters(label=[*labels])) if labels else ''}")
     return [as_object(item) for item in listed] if isinstance(listed, list) else []
 
 
 async def read_revisions(engine: Lookup, stack: str) -> tuple[Revision, ...]:
-    """Returns a stack's revisions, oldest first. Raises ``BackendError``."""
+    """Fetches the revisions that dnet-tui has saved for a stack, oldest first. Raises ``BackendError``."""
     configs = await list_objects(engine, "configs", f"{STACK_LABEL}={stack}", REVISION_LABEL)
     return tuple(sorted(filter(None, map(revision_of, configs)), key=lambda revision: revision.number))
 
@@ -245,7 +285,10 @@ async def read_revisions(engine: Lookup, stack: str) -> tuple[Revision, ...]:
 async def read_stack(
     engine: Lookup, stack: str, revisions: tuple[Revision, ...] | None = None, networks: Sequence[Spec] | None = None
 ) -> StackState:
-    """Reads a stack's services and, unless they are given, its revisions and all networks. Raises ``BackendError``."""
+    """Fetches a stack's services, its saved revisions and all networks from the engine. Raises ``BackendError``.
+
+    Pass ``revisions`` or ``networks`` to avoid fetching them again.
+    """
     revisions = await read_revisions(engine, stack) if revisions is None else revisions
     services = await list_objects(engine, "services", f"{STACK_LABEL}={stack}")
     networks = await list_objects(engine, "networks") if networks is None else [*networks]

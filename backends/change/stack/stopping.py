@@ -1,4 +1,4 @@
-"""Converts a service spec between its running and its stopped form."""
+"""Modifies service specs for ``dnet-tui stop`` and ``dnet-tui start``, since Swarm has no way to stop a service."""
 
 from __future__ import annotations
 
@@ -14,7 +14,12 @@ def is_job(spec: Spec) -> bool:
 
 
 def stopped(spec: Spec) -> Spec:
-    """Returns the spec without tasks. A label keeps the replica count, so that anyone can start the service again."""
+    """Returns a service spec modified so that the service runs no tasks.
+
+    A replicated service is scaled to 0, and a global service gets a constraint that no node meets. The old replica
+    count is saved in a label, so that the service can be started again from any machine. For a job or an already
+    stopped service, ``spec`` itself is returned.
+    """
     count, result = replicas(spec), copy.deepcopy(spec)
     constraints = nested(spec, "TaskTemplate", "Placement", "Constraints") or []
     if is_job(spec) or count == 0 or (count is None and STOPPED_CONSTRAINT in constraints):
@@ -31,7 +36,10 @@ def stopped(spec: Spec) -> Spec:
 
 
 def started(spec: Spec) -> Spec:
-    """Reverts ``stopped``. A service that was scaled up in the meantime keeps its replica count."""
+    """Returns the spec that starts a service again, by undoing the changes that ``stopped`` made.
+
+    If someone has scaled the service up in the meantime, it keeps that replica count.
+    """
     if nested(spec, "Labels", STOPPED_LABEL) is None:
         return spec
     result = copy.deepcopy(spec)

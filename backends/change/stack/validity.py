@@ -1,7 +1,7 @@
-"""Finds the values for which the engine refuses to create a service, network, secret or config.
+"""Checks the services, networks, secrets and configs of a stack for values that the engine would reject.
 
-The engine has no dry run for a creation, and would refuse only after the objects before this one had been created.
-These are therefore SwarmKit's own rules. Nothing that the engine accepts is refused.
+The engine has no dry run for creating an object, so an invalid value would stop a deploy halfway. To catch such values
+beforehand, this module repeats SwarmKit's validation rules. It must never reject a value that the engine accepts.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from backends.state.wording import listing
 
 _CONSTRAINT_KEY = re.compile(r"[a-z_][a-z0-9_.-]+", re.IGNORECASE | re.ASCII)
 _CONSTRAINT_VALUE = re.compile(r"[\w:\s.*?+()\[\]\\^$|/-]+", re.ASCII)
-#: The size in bytes from which content is refused. Engines before Docker 23 refuse a config of 500 KiB too.
+#: Content of this size in bytes, or larger, is refused. Engines before Docker 23 refuse a config of 500 KiB too.
 _TOO_LARGE = {"secret": 500 << 10, "config": 1000 << 10}
 #: A Go template's action. Group 2 is empty if it is not closed.
 _ACTION = re.compile(r"""\{\{-?((?:"(?:\\.|[^"\\])*"|`[^`]*+`|/\*.*?\*/|.)*?)(\}\}|\Z)""", re.DOTALL)
@@ -33,25 +33,27 @@ _TEMPLATE_WORD = re.compile(
     r"|\.Node(\.(ID|Hostname|Platform(\.(OS|Architecture))?))?|[\d$].*"
     r"|and|call|eq|false|ge|gt|html|index|join|js|le|len|lt|ne|nil|not|or|print|printf|println|slice|true|urlquery"
 )
-#: What follows such an action may never be evaluated, or be evaluated with other fields.
+#: The template text after one of these actions may never be evaluated, or may be evaluated with other fields.
 _BRANCHES = ("if", "range", "with", "block", "define", "template")
 _PROPAGATIONS = ("private", "rprivate", "shared", "rshared", "slave", "rslave")
 
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A reason for which the engine would refuse an object."""
+    """An invalid value that would make the engine refuse to create a service, network, secret or config."""
 
     key: str
-    """Dotted path below the object's entry in the compose file; empty for the entry itself."""
+    """Path of the invalid setting within the object's entry in the Compose file, such as ``deploy.endpoint_mode``;
+    empty if the problem is with the entry as a whole.
+    """
     message: str
     suggestion: str
 
 
 def violations(kind: str, spec: Spec, api_version: str = "", ingress: str = "ingress") -> Iterator[Violation]:
-    """Yields what is wrong with the body of a request that creates an object. Published ports are not checked.
+    """Yields the reasons why the engine would refuse to create a service, network, secret or config from ``spec``.
 
-    ``ingress`` is the name of the swarm's ingress network.
+    Published ports are not checked. ``ingress`` is the name of the swarm's ingress network.
     """
     name = str(spec.get("Name", ""))
     is_local = kind == "network" and spec.get("Driver") != "overlay"
@@ -135,7 +137,7 @@ def _targets(spec: Spec) -> Iterator[Violation]:
         for index, entry in enumerate(nested(spec, *CONTAINER, field) or ()):
             target = entry.get("Target") or nested(entry, "File", "Name")
             if target and target in seen:
-                # The CLI sorts secrets and configs.
+                # The CLI sorts secrets and configs, so their index does not match the Compose file.
                 where = f"{key}.{index}" if field == "Mounts" else key
                 yield Violation(where, f"two {key} have the target {target}", "use each target once")
             seen.add(target)
@@ -164,7 +166,11 @@ def _templates(spec: Spec) -> Iterator[Violation]:
 
 
 def _may_expand(text: str, labels: Spec) -> bool:
-    """Returns ``False`` if a Go template is certain to fail. Only the part up to its first branch is examined."""
+    """Returns ``False`` if Swarm is certain to fail when it expands the Go template ``text``, as with
+    ``{{.Task.Typo}}``.
+
+    Checking stops at the first ``if``, ``range`` or similar action, since the rest may never be evaluated.
+    """
     for action, end in _ACTION.findall(text):
         words = re.findall(r"[\w.$]+", _LITERAL.sub(" ", action))
         branches = bool(words) and words[0] in _BRANCHES

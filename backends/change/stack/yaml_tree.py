@@ -13,13 +13,17 @@ KeyPath = tuple[str | int, ...]
 
 
 def parse_documents(text: str) -> list[yaml.Node]:
-    """Unlike ``yaml.compose_all``, allows an anchor to be redefined. Only explicit tags are kept."""
+    """Parses YAML text, and returns the root node of each document.
+
+    Unlike ``yaml.compose_all``, it allows an anchor to be redefined, and it does not infer tags such as ``int``. A
+    node's tag is the one written in the text, ``null`` for a null value, or empty.
+    """
     documents: list[yaml.Node] = []
     parents: list[yaml.Node] = []
     anchors: dict[str | None, yaml.Node] = {}
     for event in yaml.parse(text, LOADER):
         node: yaml.Node
-        # The stubs give libyaml's marks a type of their own.
+        # The type stubs declare a separate, incompatible type for libyaml's marks.
         start: Any = event.start_mark
         end: Any = event.end_mark
         if isinstance(event, yaml.ScalarEvent):
@@ -46,7 +50,10 @@ def parse_documents(text: str) -> list[yaml.Node]:
 
 
 def members(node: yaml.Node | None) -> dict[str, tuple[yaml.Node, yaml.Node]]:
-    """Returns the key and the value of each member of a mapping: its own, then those from merge keys."""
+    """Returns the entries of a YAML mapping as ``{name: (key node, value node)}``; empty if ``node`` is not a mapping.
+
+    Entries inherited through a merge key (``<<``) are included, unless the mapping overrides them.
+    """
     if not isinstance(node, yaml.MappingNode):
         return {}
     pairs = {key.value: (key, value) for key, value in node.value if isinstance(key.value, str)}
@@ -62,7 +69,9 @@ def member(node: yaml.Node | None, name: str) -> yaml.Node | None:
 
 
 def entries(node: yaml.Node | None) -> list[yaml.Node]:
-    """Returns the items of a list. A single value counts as a list of one."""
+    """Returns the items of a YAML list. Any other value is treated as a one-item list, except that null and ``!reset``
+    give an empty list.
+    """
     if node is None or node.tag in ("null", "!reset"):
         return []
     return list(node.value) if isinstance(node, yaml.SequenceNode) else [node]
@@ -73,7 +82,10 @@ def text_of(node: yaml.Node | None) -> str:
 
 
 def walk(node: yaml.Node | None, path: KeyPath = (), *, keys: bool = False) -> Iterator[tuple[KeyPath, yaml.Node]]:
-    """Yields a node and all values below it, each with its path. With ``keys``, each key precedes its value."""
+    """Yields ``(path, node)`` for a YAML node and, recursively, for every value in it.
+
+    With ``keys``, the key nodes of mappings are yielded too, each before its value.
+    """
     if node is not None:
         yield path, node
     if isinstance(node, yaml.SequenceNode):
@@ -126,7 +138,10 @@ def matching_keys(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
 
 
 def entry_at(root: yaml.Node | None, path: str) -> tuple[yaml.Node, yaml.Node] | None:
-    """Like ``follow``, but returns ``None`` unless the whole path exists."""
+    """Looks up a dotted path, such as ``services.web.image``, and returns the YAML nodes (value, key).
+
+    Unlike ``follow``, it returns ``None`` unless the whole path exists.
+    """
     if root is None:
         return None
     node, key = follow(root, path)

@@ -123,7 +123,7 @@ def _update(swarm: Spec, spec: Spec, recorder: Recorder, rotate: str = "") -> No
 
 
 async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Without ``--rotate``, the command changes nothing, so nothing is queued."""
+    """Plans ``docker swarm join-token``, which changes nothing unless ``--rotate`` is given."""
     swarm = await recorder.get("/swarm")
     if not request.options.flag("rotate"):
         return
@@ -132,7 +132,7 @@ async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEn
 
 
 async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironment) -> None:
-    """The unlock key is read from standard input."""
+    """Plans ``docker swarm unlock``. The unlock key is read from standard input."""
     info = await recorder.get("/info")
     state = nested(info, "Swarm", "LocalNodeState")
     if state in ("inactive", None, ""):

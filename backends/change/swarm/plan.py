@@ -56,7 +56,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
 
 
 _AUTOLOCK = "A manager that restarts asks for the unlock key: without it the swarm is lost."
-#: Rotations: (message, fact row in the plan).
+#: The texts for each ``--rotate`` command: (summary, (label, text) of an extra row in the preview).
 _TOKEN = (
     "Creates a new token; the old token stops working at once.",
     ("revokes", "join commands with the old token in scripts and notes, and joins in progress"),
@@ -159,5 +159,8 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns "cannot be undone" for a command that rotates a join token, the unlock key or the swarm's CA."""
+    """Returns a note that rotating a join token, the unlock key or the swarm's CA cannot be undone.
+
+    Without ``--rotate``, the command changes nothing and there is no note.
+    """
     return Undo(note="none: the engine cannot restore the old value") if request.options.flag("rotate") else Undo()

@@ -186,7 +186,7 @@ class SwarmJoinToken(Request):
 
 
 class SwarmUnlock(Request):
-    """The key comes from standard input, never from the command line."""
+    """The ``docker swarm unlock`` command. The key is read from standard input, never from the command line."""
 
     syntax = "swarm unlock"
 
