@@ -140,10 +140,10 @@ class Rotation:
             return (stored["Driver"].get("Options") or {}) == (body["Driver"].get("Options") or {})
         if kind == "config":
             return bool(stored.get("Data") == body.get("Data"))
-        objection = await self.recorder.validate_update(kind, item["ID"], {**stored, "Data": body.get("Data")})
-        if objection and OTHER_CONTENT not in objection:
-            raise refuse(f"The secret {stored['Name']} cannot be compared with the file: {objection}")
-        return not objection
+        rejection = await self.recorder.validate_update(kind, item["ID"], {**stored, "Data": body.get("Data")})
+        if rejection and OTHER_CONTENT not in rejection:
+            raise refuse(f"The secret {stored['Name']} cannot be compared with the file: {rejection}")
+        return not rejection
 
     def _next_name(self, noun: str, base: str, versions: Iterable[str]) -> str:
         numbers = (re.search(r"_v(\d{1,9})$", name) for name in versions if name != base)

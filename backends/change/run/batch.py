@@ -128,12 +128,12 @@ async def prepare_all(
             node_changer = await changer.for_request(request, seen if request.node else None)
         except BadCommand as refused:
             return refused.errors
-        coming = frozenset(
+        pending = frozenset(
             (earlier.noun, earlier.name) for earlier in requests[:number] if isinstance(earlier, DataCreate)
         )
-        beside = (*requests[:number], *(() if in_order else requests[number + 1 :]))
+        alongside = (*requests[:number], *(() if in_order else requests[number + 1 :]))
         result = await node_changer.prepare(
-            request, replace(node_changer.environment, pending=coming), expected=expected, alongside=beside
+            request, replace(node_changer.environment, pending=pending), expected=expected, alongside=alongside
         )
         if not isinstance(result, Prepared):
             names = listing(request.subjects)
@@ -204,7 +204,7 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         warnings=compiled.warnings,
         compiled=compiled,
     )
-    bound: Bound = {one: id for part in parts for one, id in part.bound.items()}
+    bound: Bound = {target: id for part in parts for target, id in part.bound.items()}
     return Prepared(whole, first.snapshot, first.entry, bound)
 
 

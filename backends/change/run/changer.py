@@ -459,8 +459,8 @@ class Changer:
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
         # Never skip waiting for a node, even at shutdown: draining several nodes at once would take services down.
-        hurries = self.tracker is not None and not any(isinstance(goal, NodeWatch) for goal in goals)
-        until = self.tracker.operation.running.skip_waiting if self.tracker is not None and hurries else None
+        may_skip = self.tracker is not None and not any(isinstance(goal, NodeWatch) for goal in goals)
+        until = self.tracker.operation.running.skip_waiting if self.tracker is not None and may_skip else None
         check = OverwriteCheck(prepared.compiled, outcome, self.engine, lambda: self.cluster.snapshot)
         try:
             async with contextlib.aclosing(

@@ -304,8 +304,8 @@ async def _prepare(changer: Changer, request: ServiceCreate) -> Prepared:
 
 def _journaled_as(prepared: Prepared, plan: Plan) -> Prepared:
     """Returns a copy of the command ``prepared`` whose log entry has the summary lines and warnings of ``plan``."""
-    told, warnings = (tuple(map(redacted_text, texts)) for texts in (plan.lines, plan.all_warnings))
-    return replace(prepared, entry=replace(prepared.entry, told=told, warnings=warnings))
+    lines, warnings = (tuple(map(redacted_text, texts)) for texts in (plan.lines, plan.all_warnings))
+    return replace(prepared, entry=replace(prepared.entry, told=lines, warnings=warnings))
 
 
 def _new_name(service: Service) -> str:

@@ -34,7 +34,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
     where = placement(replace(service, mode=Mode.REPLICATED, ports=(), max_per_node=0, resources=resources), snapshot)
     nodes = [node for node in where.fitting if wanted in ("", node.id)]
     if not nodes:
-        why = next((", ".join(one.reasons) for one in where.nodes if one.node.id == wanted), where.summary)
+        why = next((", ".join(entry.reasons) for entry in where.nodes if entry.node.id == wanted), where.summary)
         subject = f"{snapshot.node_name(wanted)} cannot" if wanted else "No node can"
         raise BackendError(f"{subject} run a copy of {service.name}: {why}.")
 
@@ -53,20 +53,20 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
     volumes = [expanded(mount.source, service) for mount in local if mount.type == "volume"]
     starts_links = cluster.nodes is not None and cluster.nodes.swarm_link.automatic
 
-    async def holdings(node: Node) -> tuple[int, bool]:
+    async def local_data(node: Node) -> tuple[int, bool]:
         """Returns how many of the service's volumes exist on ``node``, and whether the node has the service's image."""
         if not (starts_links and distance(node.id) > 1):  # a lookup does not justify starting the relay service
             with contextlib.suppress(BackendError, TimeoutError):
                 async with asyncio.timeout(_LOOKUP_TIMEOUT):
                     engine = await cluster.engine_at(node.id)
-                    found = [await inspect(engine, "volumes", name) for name in volumes]
-                    return sum(map(bool, found)), bool(await inspect(engine, "images", service.image))
+                    inspected = [await inspect(engine, "volumes", name) for name in volumes]
+                    return sum(map(bool, inspected)), bool(await inspect(engine, "images", service.image))
         return 0, False
 
     if tasks:
         nearest, own = by_id[min((task.node_id for task in tasks), key=distance)], by_id.get(snapshot.node_id)
         # Use the connected node if it has the image, so that the user need not log in to another node.
-        return own if own is not None and distance(nearest.id) > 1 and (await holdings(own))[1] else nearest, True
-    held = dict(zip(by_id, await asyncio.gather(*map(holdings, nodes)), strict=True))
-    best = max(nodes, key=lambda node: (held[node.id], -distance(node.id)))
-    return best, held[best.id][0] == len(local)
+        return own if own is not None and distance(nearest.id) > 1 and (await local_data(own))[1] else nearest, True
+    data = dict(zip(by_id, await asyncio.gather(*map(local_data, nodes)), strict=True))
+    best = max(nodes, key=lambda node: (data[node.id], -distance(node.id)))
+    return best, data[best.id][0] == len(local)

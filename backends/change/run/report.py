@@ -71,9 +71,13 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     bad = next((status for status in statuses if status.progress in _BAD), None)
     seconds = outcome.waited + max((status.duration for status in statuses), default=0.0)
     if bad is not None:
-        done_for = bad.progress in (ConvergenceState.ROLLED_BACK, ConvergenceState.GONE, ConvergenceState.OVERWRITTEN)
-        rolled = done_for or not any(map(_restarts, compiled.targets))
-        hint = bad.hint or ("" if rolled or outcome.revision else "To undo it, run docker service rollback.")
+        is_replaced = bad.progress in (
+            ConvergenceState.ROLLED_BACK,
+            ConvergenceState.GONE,
+            ConvergenceState.OVERWRITTEN,
+        )
+        no_rollback = is_replaced or not any(map(_restarts, compiled.targets))
+        hint = bad.hint or ("" if no_rollback or outcome.revision else "To undo it, run docker service rollback.")
         return ChangeResult(
             ChangeStatus.FAILING, bad.message, outcome, seconds, _with_rollback_hint(hint, compiled, outcome)
         )

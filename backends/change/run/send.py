@@ -40,7 +40,7 @@ _REMOVAL_IN_PROGRESS = "is already in progress"
 
 #: HTTP status for a container that is already stopped or running.
 _NOT_MODIFIED = 304
-_FOUND = "Done. The response was lost, but the change was applied."
+_RESPONSE_LOST = "Done. The response was lost, but the change was applied."
 _ALREADY = "Done. It was already in that state."
 
 
@@ -145,7 +145,7 @@ async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnec
     done = (*outcome.done, step)
     responses = (*outcome.responses, await recover_response(step, engine))
     left = len(compiled.writes) - len(done)
-    message = f"{len(done)} of {len(compiled.writes)} done; the rest was not sent." if left else _FOUND
+    message = f"{len(done)} of {len(compiled.writes)} done; the rest was not sent." if left else _RESPONSE_LOST
     state = OutcomeState.REFUSED if left else OutcomeState.DONE
     return replace(
         outcome, state=state, message=message, done=done, responses=responses, error=None, hint="", unanswered_call=None
@@ -176,15 +176,20 @@ class _Sender:
     async def send(self) -> Outcome:
         """Sends all API requests, then fetches the output that the docker CLI would print, such as a join token."""
         outcome = await self._send_all()
-        prints, stays = verb_of(self._request).fetch_output, verb_of(self._request).describe_leftovers
-        if outcome.finding is not None and outcome.done and stays is not None:
-            leftovers = await stays(outcome.responses, self._engine)
+        fetch_output, describe_leftovers = (
+            verb_of(self._request).fetch_output,
+            verb_of(self._request).describe_leftovers,
+        )
+        if outcome.finding is not None and outcome.done and describe_leftovers is not None:
+            leftovers = await describe_leftovers(outcome.responses, self._engine)
             message = f"{outcome.finding.message} {leftovers}".strip()
             return replace(outcome, message=message, hint=outcome.finding.suggestion)
-        if outcome.state is not OutcomeState.DONE or prints is None:
+        if outcome.state is not OutcomeState.DONE or fetch_output is None:
             return outcome
         try:
-            return replace(outcome, output=await prints(self._request, self._compiled, outcome.responses, self._engine))
+            return replace(
+                outcome, output=await fetch_output(self._request, self._compiled, outcome.responses, self._engine)
+            )
         except BackendError:
             return outcome  # the change itself is done
 
@@ -292,7 +297,7 @@ class _Sender:
                 OutcomeState.UNKNOWN, finding.message, error=error, finding=finding, hint=finding.suggestion
             )
         self._errors.append(error)
-        independent = len(self._request.subjects) > 1 or all(one.method == "DELETE" for one in self._compiled.writes)
+        independent = len(self._request.subjects) > 1 or all(call.method == "DELETE" for call in self._compiled.writes)
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
@@ -310,7 +315,7 @@ class _Sender:
 
     def _so_far(self, *, names: bool = True) -> str:
         """Returns the start of an error message that says how many API requests succeeded, such as ``2 of 5 done``."""
-        done = [str(nested(one.body, "Name") or one.path) for one in self._done]
+        done = [str(nested(call.body, "Name") or call.path) for call in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
         return f"{len(done)} of {len(self._compiled.writes)} done{rest}: " if done else ""
 
@@ -364,7 +369,7 @@ class _Sender:
         """
         result = await poll_for_effect(self._request, step, target, self._engine, self._reconnect, self._clock)
         if result is WriteResult.DONE:
-            self._mark_done(step, await recover_response(step, self._engine), _FOUND)
+            self._mark_done(step, await recover_response(step, self._engine), _RESPONSE_LOST)
             return None
         explanations = {
             WriteResult.NOT_YET: "The change has not been applied so far, but it still might be. It was not retried.",

@@ -236,10 +236,10 @@ class ChangeWatcher:
         """
         awaited = self._freshness.awaited(snapshot)
         # A manager that demoted itself can no longer list nodes, so fresher data will never arrive.
-        blind = (
+        role_changed = (
             isinstance(self.target, NodeWatch) and status.progress is ConvergenceState.CONVERGED and self.target.role
         )
-        if not awaited or not status.progress.ended or blind:
+        if not awaited or not status.progress.ended or role_changed:
             return status
         return replace(status, progress=ConvergenceState.WORKING, message=awaited, wait=_RECHECK_INTERVAL)
 

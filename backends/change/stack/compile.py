@@ -315,23 +315,23 @@ async def record_writes(
             message = f"{kind} {body['Name']} already exists and is not part of this stack"
             raise refuse(message, "STACK", "use another name for the stack")
         if not rest.endswith("/update"):
-            makes = placeholder_id(call) if rest == "create" else ""
+            placeholder = placeholder_id(call) if rest == "create" else ""
             services.pop(rest, None)
-            if makes and kind == "service":
+            if placeholder and kind == "service":
                 _check_ports(request, body, services, locate)
-                services[makes] = body
-            recorder.write(call.method, call.path, body or None, call.headers, id_placeholder=makes)
+                services[placeholder] = body
+            recorder.write(call.method, call.path, body or None, call.headers, id_placeholder=placeholder)
             continue
         id, name = rest.removesuffix("/update"), str(body.get("Name", ""))
         existing = responder.services.get(id) if kind == "service" else await recorder.get(f"/{collection}/{id}")
         before = as_object((existing or {}).get("Spec"))
         if kind == "service":
-            after, objection = updates[id]
+            after, rejection = updates[id]
         else:
-            after, objection = _same_data(before, body), await recorder.validate_update(kind, id, body)
-        if objection:
+            after, rejection = _same_data(before, body), await recorder.validate_update(kind, id, body)
+        if rejection:
             _check_values(request, [call] if kind == "service" else [], listed, recorder.api_version, locate)
-            raise BadCommand(_update_error(request, kind, body, objection, locate))
+            raise BadCommand(_update_error(request, kind, body, rejection, locate))
         write = after != before or is_job(before)
         if kind == "service" and not write and _has_credentials(call):
             # Stored credentials cannot be read, and missing ones may be why the service is not running.
@@ -387,17 +387,17 @@ async def _service_updates(
             task.cancel()
 
 
-def _update_error(request: StackDeploy, kind: str, body: Spec, objection: str, locate: Locate) -> FlagError:
-    """Converts ``objection``, the engine's reason for rejecting an update of a service, secret or config, to an error
+def _update_error(request: StackDeploy, kind: str, body: Spec, rejection: str, locate: Locate) -> FlagError:
+    """Converts ``rejection``, the engine's reason for rejecting an update of a service, secret or config, to an error
     that points at the relevant line of a Compose file.
     """
     name = str(body.get("Name", ""))
     if kind != "service":
-        problem = " already exists with different content" if OTHER_CONTENT in objection else f": {objection}"
+        problem = " already exists with different content" if OTHER_CONTENT in rejection else f": {rejection}"
         located = locate(f"{kind} {name}{problem}")
         return replace(located, suggestion=located.suggestion or "give it a new name in the file")
-    located = locate(f"service {name.removeprefix(f'{request.name}_')}: {objection}")
-    if "mode change is not allowed" not in objection:
+    located = locate(f"service {name.removeprefix(f'{request.name}_')}: {rejection}")
+    if "mode change is not allowed" not in rejection:
         return located
     mode = "a job" if is_job(body) else "global" if replicas(body) is None else "replicated"
     cause = ", as it does if another service waits for it to complete" if is_job(body) and not request.is_docker else ""

@@ -80,8 +80,10 @@ def _constraints(spec: Spec) -> Iterator[Violation]:
     for index, text in enumerate(nested(spec, "TaskTemplate", "Placement", "Constraints") or ()):
         key, constraint = f"deploy.placement.constraints.{index}", parse_constraint(text)
         if constraint is None:
-            meant = f"node.role=={text}" if text in ("manager", "worker") else re.sub(r"\s*=\s*", "==", text, count=1)
-            example = meant if "==" in meant else "KEY==VALUE, such as node.role==worker"
+            corrected = (
+                f"node.role=={text}" if text in ("manager", "worker") else re.sub(r"\s*=\s*", "==", text, count=1)
+            )
+            example = corrected if "==" in corrected else "KEY==VALUE, such as node.role==worker"
             yield Violation(key, f'the constraint "{text}" has no operator, == or !=', f"write {example}")
         elif not _CONSTRAINT_KEY.fullmatch(constraint.key):
             yield Violation(key, f'the constraint "{text}" has an invalid key', "use a key such as node.labels.NAME")
