@@ -1,4 +1,4 @@
-"""What the rest of the program may know about reaching nodes: addresses, login settings, prompts and status.
+"""Data types that describe how nodes are reached: addresses, login settings, prompts and connection status.
 
-Nothing here opens a connection. The links themselves are in ``backends.transport``.
+Nothing here opens a connection. The code that does is in ``backends.transport``.
 """

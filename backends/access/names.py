@@ -44,7 +44,7 @@ def is_user(text: str) -> bool:
 def reachable_address(text: str) -> str:
     """Returns the host part of a node's reported address (``10.0.0.1``, ``10.0.0.1:2377``, ``[fd00::1]:2377``).
 
-    Empty if other machines cannot reach it: a manager may report ``0.0.0.0`` or ``127.0.0.1``.
+    Returns ``""`` if other machines cannot use the address: a manager may report ``0.0.0.0`` or ``127.0.0.1``.
     """
     host = text.strip()
     if host.startswith("["):
@@ -63,7 +63,7 @@ def reachable_address(text: str) -> str:
 
 
 class LoginAddress(Struct, frozen=True):
-    """Parts of ``[user@]host[:port]``; missing ones are empty or 0."""
+    """The parts of ``[user@]host[:port]``. A missing user is ``""``, and a missing port is 0."""
 
     host: str
     user: str = ""

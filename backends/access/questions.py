@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-#: Answer to ``HOST_KEY`` that trusts it; any other refuses.
+#: The answer to a ``HOST_KEY`` prompt that accepts the key. Any other answer rejects it.
 YES = "yes"
 
 
@@ -22,7 +22,7 @@ class QuestionKind(enum.StrEnum):
     PASSPHRASE = "passphrase"
     PASSWORD = "password"
     PROMPT = "prompt"
-    """Anything the server asks for (keyboard-interactive): a code, a PIN."""
+    """A keyboard-interactive prompt from the SSH server, such as for a one-time code or a PIN."""
     HOST_KEY = "host key"
     """Whether to trust an unknown host key; the answer is ``YES`` or ``None``."""
 
@@ -33,11 +33,12 @@ class Question:
 
     kind: QuestionKind
     what: str
-    """Key path or ``user@host:port`` that the prompt is about; part of the answer's cache key."""
+    """What the prompt is about: a key's path, or ``user@host:port``. It is part of the cache key for the user's reply.
+    """
     wanted_by: str = ""
     """The login that first triggered the prompt, e.g. ``deploy@10.20.1.21``."""
     via: str = ""
-    """Jump hosts through which the login passes, for display."""
+    """The jump hosts of the SSH connection, for display."""
     prompt: str = ""
     """The server's prompt text, which is untrusted; empty if there is none."""
     instruction: str = ""
@@ -53,9 +54,9 @@ class Question:
     server: str = ""
     """Server's software version: ``SSH-2.0-OpenSSH_9.2p1``."""
     files: tuple[str, ...] = ()
-    """For ``HOST_KEY``: the known_hosts files that were searched. An accepted key is saved to the first."""
+    """For a host key prompt: the known_hosts files that were searched. An accepted key is saved to the first file."""
     known_as: tuple[str, ...] = ()
-    """For ``HOST_KEY``: other hosts that have the same key."""
+    """For a host key prompt: other hosts that known_hosts lists with the same key."""
 
     @property
     def key(self) -> tuple[QuestionKind, str]:
@@ -64,7 +65,7 @@ class Question:
 
 
 class Questions(Protocol):
-    """Interface through which a link asks the user for input, such as a password."""
+    """Interface through which an SSH login prompts the user for input, such as a password."""
 
     async def ask(self, question: Question) -> str | None:
         """Shows the prompt and returns the user's answer, or ``None`` if the user declines.

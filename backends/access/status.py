@@ -12,13 +12,13 @@ from backends.errors import BackendError
 
 
 class LinkPhase(enum.StrEnum):
-    """State of a connection that needs a login."""
+    """State of an SSH connection."""
 
     IDLE = "idle"
     """Not connected, because the connection has not been needed yet."""
     OPENING = "opening"
     ASKING = "asking"
-    """Waiting for user input; see ``Answers.waiting``."""
+    """Waiting for the user to answer a prompt, such as for a password; see ``Answers.waiting``."""
     UP = "up"
     LOST = "lost"
     """The connection was lost and is reconnecting automatically."""
@@ -42,7 +42,7 @@ class LoginStep(Struct, frozen=True):
 
 
 class LinkReport(Struct, frozen=True):
-    """State of a login and its connection. Times are in seconds since the epoch."""
+    """Status of an SSH connection and its login. Times are in seconds since the epoch."""
 
     target: SshTarget
     phase: LinkPhase = LinkPhase.IDLE
@@ -58,31 +58,32 @@ class LinkReport(Struct, frozen=True):
 
 
 class SshStep(enum.StrEnum):
-    """What is missing before SSH can reach a node's engine."""
+    """The step at which SSH access to a node's Docker engine is blocked."""
 
     KEY = "key"
-    """There is no key to offer: no agent, no key file."""
+    """No usable SSH key is available, either from an agent or from a key file."""
     HOST_KEY = "host key"
     """The host key is unknown, and the user can be asked about it."""
     PASSWORD = "password"
-    """No key is accepted, and the server asks for a password or code."""
+    """The SSH server accepted none of the user's keys, and asks for a password or one-time code."""
     LOGIN = "login"
     """The login was rejected: another user or key is needed."""
     ENGINE = "engine"
-    """The login works, but the user may not use the engine."""
+    """The SSH login works, but the user has no permission to use the Docker socket."""
     NETWORK = "network"
     """No sshd responds."""
     OTHER = "other"
 
 
 class SshObstacle(Struct, frozen=True):
-    """Why SSH does not reach a node's engine without the user's help."""
+    """A problem that the user must fix before dnet-tui can reach a node's Docker engine over SSH."""
 
     step: SshStep
     reason: str
-    """A few words without the node's name, so that nodes with the same obstacle can be listed together."""
+    """A short description, such as ``unknown host key``. It omits the node's name, so that nodes can be grouped by it.
+    """
     fix: str = ""
-    """A sentence with the exact step to take, also without the node's name."""
+    """Instructions for fixing the problem. They do not contain the node's name."""
 
 
 class NodeAccessStatus(Struct, frozen=True):
@@ -93,7 +94,7 @@ class NodeAccessStatus(Struct, frozen=True):
     address, followed by routes that use the manager as a jump host.
     """
     link: LinkReport | None = None
-    """Report for the target in use, or else for the last one tried."""
+    """Status of the SSH connection in use, or else of the last one that was tried."""
     access_method: str = ""
     """Access method: ``ssh``, ``ssh, dial-stdio``, ``ssh, with sudo`` or ``swarm``; empty until it has worked."""
     note: str = ""
@@ -102,12 +103,14 @@ class NodeAccessStatus(Struct, frozen=True):
     problem: BackendError | None = None
     skipped: tuple[str, ...] = ()
     obstacle: SshObstacle | None = None
-    """Set as soon as it is known that SSH needs the user's help, also while a host key or password prompt is pending.
+    """The problem that the user must fix before SSH works, which may be a pending host key or password prompt.
 
-    It is ``None`` while a first attempt may still succeed, during a prompt for a key's passphrase, once the engine
-    responds over SSH, and while a connection that has worked is lost. It stays set while the relay service is used.
+    It is ``None`` while the first attempt may still succeed, during a prompt for a key's passphrase, once the engine
+    responds over SSH, and while reconnecting after a working connection was lost. It stays set while the node is
+    reached through dnet-tui's relay service instead.
     """
     relay: RelayStatus | None = None
-    """Set if the node uses the relay service, or is trying to. ``problem`` and ``access_method`` are then the link's, and
-    ``link`` is ``None``.
+    """Set if dnet-tui reaches the node, or is trying to, through its relay service instead of SSH.
+
+    ``problem`` and ``access_method`` then describe the relay connection, and ``link`` is ``None``.
     """

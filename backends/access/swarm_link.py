@@ -1,4 +1,4 @@
-"""What other code may know about the relay service, which reaches a node through a temporary service instead of SSH."""
+"""Types and interface of the relay service: a temporary swarm service through which nodes are reached without SSH."""
 
 from __future__ import annotations
 
@@ -16,115 +16,131 @@ from backends.model.relay import USER_LABEL as USER_LABEL
 
 
 class ViaSwarm(enum.StrEnum):
-    """Whether the relay service may be started."""
+    """When dnet-tui may start its relay service, a temporary swarm service that reaches nodes without SSH."""
 
     ASK = "ask"
-    """Only after ``SwarmLink.start``."""
+    """Start the relay service only after the user has confirmed it (``SwarmLink.start``)."""
     ALWAYS = "always"
-    """For every node that SSH does not reach."""
+    """Start the relay service without asking, for every node that cannot be reached over SSH."""
     NEVER = "never"
 
 
 class Route(enum.StrEnum):
-    """The network over which a node's task connects to the hub on the manager."""
+    """The network over which dnet-tui's relay task on a node connects to its relay container on the manager."""
 
     HOST = "host network"
     OVERLAY = "overlay"
 
 
 class RelayPlan(Struct, frozen=True):
-    """What the relay service would do on one node, or why it cannot serve that node."""
+    """The image with which dnet-tui would run its relay task on a node, or the reason why the node cannot run one."""
 
     node_id: str
     image: str = ""
-    """The image that the task borrows; empty if there is a ``problem``."""
+    """The image for the relay task, usually one that is already on the node; empty if ``problem`` is set."""
     may_pull: bool = False
-    """True if the node may download ``image``, and move its tag."""
+    """True if the node may pull ``image``, after which its local tag could point to a newer image."""
     problem: str = ""
-    """A few words without the node's name, such as ``is drained``."""
+    """Why the node cannot run a relay task, as a phrase that follows its name, such as ``is drained``."""
     hint: str = ""
-    """A sentence that says what would help."""
+    """A sentence that tells the user how to fix ``problem``."""
 
 
 class RelayStatus(Struct, frozen=True):
-    """State of the relay service to one node. The error, if any, is ``NodeAccessStatus.problem``."""
+    """Status of the connection to one node through dnet-tui's relay service.
+
+    If the connection failed, the error is in ``NodeAccessStatus.problem``.
+    """
 
     phase: Literal["starting", "up", "failed"] = "starting"
     route: Route | None = None
-    """The route in use or being tried."""
+    """The network (host or overlay) over which the relay task is connected, or is trying to connect."""
     service: str = ""
     image: str = ""
     fingerprint: str = ""
-    """``SHA256:…`` of the task's host key."""
+    """Fingerprint (``SHA256:…``) of the relay task's SSH host key."""
     reason: str = ""
-    """If it failed, a few words without the node's name, such as ``has no sshd``."""
+    """Why the connection failed, as a phrase that follows the node's name, such as ``has no sshd``."""
 
 
 class RelayRecord(Struct, frozen=True):
-    """Something that the relay service did, for the journal."""
+    """An event of dnet-tui's relay service, such as its start, to be written to the log of changes (the journal)."""
 
     action: Literal["start", "connection", "end", "sweep"]
-    """``start`` is recorded before anything is created for a node that had no link, and ``connection`` whenever
-    a node's task has responded. ``sweep`` removed leftovers.
+    """The type of event.
+
+    - ``start``: the relay is about to create its first swarm objects for these nodes.
+    - ``connection``: a node's relay task has responded.
+    - ``end``: the relay has stopped.
+    - ``sweep``: objects that an earlier relay had left behind were removed.
     """
     names: tuple[str, ...]
-    """The names of the nodes; for ``sweep``, those of the removed objects."""
+    """The names of the nodes, or of the removed swarm objects if ``action`` is ``sweep``."""
     problem: str = ""
-    """What could not be removed or confirmed; empty on success."""
+    """An error message if the relay's removal failed or could not be confirmed; empty on success."""
 
 
 class RelayPolicy(Struct, frozen=True):
-    """The user's settings for the relay service. The default forbids it."""
+    """The user's settings for dnet-tui's relay service, which reaches nodes without SSH. By default it is disabled."""
 
     mode: ViaSwarm = ViaSwarm.NEVER
-    refusal: str = "The relay service is turned off."
-    """For ``NEVER``, a sentence that names the guard."""
+    refusal: str = "dnet-tui's relay service is turned off."
+    """The error message to show if ``mode`` is ``NEVER``. It names the setting that disables the relay service."""
     image: str = ""
-    """The setting ``relay_image``."""
+    """The value of the ``relay_image`` setting: an image that nodes may pull to run a relay task."""
     sweep: bool = False
-    """Whether leftovers of other runs may be removed. False in a read-only session."""
+    """Whether to remove swarm objects that earlier relay services have left behind. False in a read-only session."""
     confirmation: str = ""
-    """In production, the name with which the user confirms the start."""
+    """In a context that is marked as production, the name that the user must type to start the relay service."""
     record: Callable[[RelayRecord], None] = lambda record: None
-    """Writes to the journal. It must not raise."""
+    """Callback that writes an event to dnet-tui's log of changes. It must not raise."""
 
 
 class SwarmLink(Protocol):
-    """Starts and ends the relay service. Its changes are announced like those of ``Nodes.access_status``."""
+    """Starts and stops the relay service, a temporary swarm service through which nodes are reached without SSH.
+
+    Listeners are notified of its state changes in the same way as for ``Nodes.access_status``.
+    """
 
     @property
     def refusal(self) -> str:
-        """A sentence that says why the link cannot be started at all; empty if it can."""
+        """A message that says why the relay service is disabled; empty if it may be started."""
 
     @property
     def confirmation(self) -> str:
-        """See ``RelayPolicy.confirmation``."""
+        """In a context that is marked as production, the name that the user must type to start the relay service."""
 
     @property
     def automatic(self) -> bool:
-        """True if a node that SSH does not reach gets the link without a question."""
+        """True if the relay service starts without confirmation for any node that cannot be reached over SSH."""
 
     @property
     def relay_image(self) -> str:
-        """The image that a node without tasks may pull; empty if none is configured."""
+        """The image that a node may pull for its relay task if it has none to reuse; empty if not configured."""
 
     @property
     def served(self) -> frozenset[str]:
-        """The IDs of the nodes that use the link or are trying to."""
+        """The IDs of the nodes that dnet-tui reaches, or is trying to reach, through the relay service."""
 
     async def plan(self, node_ids: Iterable[str]) -> tuple[RelayPlan, ...]:
-        """Returns what ``start`` would do on each node. Changes nothing. Raises ``BackendError``."""
+        """Returns, for each node, the image that its relay task would use, or why it cannot run one.
+
+        Changes nothing. Raises ``BackendError``.
+        """
 
     def start(self, plans: Sequence[RelayPlan]) -> None:
-        """Records the user's consent to ``plans``, and starts connecting. Raises ``BackendError`` if it is refused.
+        """Starts the relay service on the nodes in ``plans``, which the user has confirmed.
 
-        The consent also covers nodes that join later, and planned nodes whose ``problem`` goes away, as long as they
-        pull no other image but ``relay_image``.
-        SSH prompts for these nodes are withdrawn. A request to such a node waits for its link.
+        The confirmation also covers nodes that join later, and nodes in ``plans`` whose ``problem`` goes away, as long
+        as they pull only ``relay_image`` or an image whose pull the user has confirmed.
+
+        Open SSH prompts for these nodes are closed, and requests to them wait until the relay is connected. Raises
+        ``BackendError`` if the relay service is disabled or is still being removed.
         """
 
     async def end(self) -> None:
-        """Withdraws the consent, even that of ``ALWAYS``, and removes everything. The nodes go back to SSH.
+        """Stops the relay service and removes its swarm objects. dnet-tui goes back to SSH for all nodes.
 
-        Raises ``BackendError`` if the removal could not be confirmed.
+        The relay does not start again until the user confirms it, even with ``ViaSwarm.ALWAYS``. Raises
+        ``BackendError`` if the removal failed or could not be confirmed.
         """

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from backends.access.names import format_address
 
-#: Login methods in order, as OpenSSH does (``PreferredAuthentications``, ssh_config(5)).
+#: Authentication methods in OpenSSH's default order (``PreferredAuthentications``, ssh_config(5)).
 METHODS = ("publickey", "keyboard-interactive", "password")
 
 
@@ -16,7 +16,7 @@ METHODS = ("publickey", "keyboard-interactive", "password")
 class SettingSource:
     """One SSH setting and where it came from, such as (``port``, ``2222``, ``~/.ssh/config``).
 
-    If this setting overrides another value, ``overridden`` describes the overridden value.
+    If it takes precedence over a value in the SSH config, ``overridden`` holds that value and its source.
     """
 
     field: str
@@ -63,7 +63,7 @@ class SshTarget:
     batch: bool = False
     """True if prompts are disabled (``BatchMode``)."""
     jump: tuple[SshTarget, ...] = ()
-    """Jump hosts, nearest first. They have no jump hosts of their own."""
+    """The jump hosts, in the order in which they are connected to. Their own ``jump`` fields are empty."""
     proxy_command: str = ""
     """``ProxyCommand`` with its tokens expanded."""
     known_hosts: tuple[str, ...] = ()

@@ -25,14 +25,14 @@ from backends.model import Container, ContainerDetail, ContainerMount
 from backends.wire.detail import container_detail
 
 _T = TypeVar("_T")
-#: Files that the engine generates at each start of a container, and mounts one by one.
+#: Files that the engine generates each time a container starts, and bind-mounts individually.
 GENERATED = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 _BUILT_IN = {"/": "root", "/dev": "tmpfs", "/proc": "kernel", "/sys": "kernel", **dict.fromkeys(GENERATED, "generated")}
-#: Root, then the container's own user: without capabilities root cannot read that user's files.
+#: Users to try: root, then the container's own user. Root cannot read that user's files if capabilities are dropped.
 _USERS = ("0", "")
 #: Output limit in bytes and timeout in seconds for an untrusted program in the image. No timeout if it reads stdin.
 _MAX_OUTPUT, _RUN_TIMEOUT = 16 << 20, 30.0
-#: Runs its arguments after expanding their octal escapes: JSON carries only UTF-8.
+#: Shell script that expands octal escapes in its arguments and runs them. The exec API cannot pass non-UTF-8 arguments.
 _UNESCAPE = 'for word; do shift; set -- "$@" "$(printf %b "$word")"; done; exec "$@"'
 
 
@@ -73,8 +73,7 @@ class ContainerFiles:
         inspected = container_detail(response)
         files = cls(cluster, engine, container, inspected)
         mounts = [*inspected.mounts, *(ContainerMount(type="tmpfs", destination=path) for path in inspected.tmpfs)]
-        # A mount point's path may contain a symlink, such as /var/run. For reading, that matters only with tmpfs
-        # mounts.
+        # A mount point's path may contain a symlink, such as /var/run. Reads need it resolved only for tmpfs mounts.
         exact = writing or any(mount.type == "tmpfs" for mount in mounts)
         for mount in sorted(mounts, key=lambda mount: len(mount.destination)):
             path = await files.resolve(mount.destination) if exact else mount.destination

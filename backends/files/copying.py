@@ -70,7 +70,7 @@ async def copy_out(
         raise BackendError(f"{source} is {SPECIAL}, which cannot be copied.")
     progress.total = 0 if entry.is_folder else entry.size
     name = posixpath.basename(posixpath.normpath(source))
-    contents = _means_contents(source) or not name  # the root has no name, however it is spelled
+    contents = _means_contents(source) or not name  # "/" has no base name, so its contents are copied
     try:
         destination = destination_for(name, target, is_folder=entry.is_folder, contents=contents)
         if await asyncio.to_thread(destination.is_file):
@@ -145,7 +145,7 @@ async def copy_in(
         path = posixpath.join(path, name)
     elif not into and not is_folder and _means_folder(target):
         raise NotFound(f"There is no directory {target} in the container.", status=404)
-    # docker cp keeps the numeric owner of the source, although its manual says that root gets the files.
+    # docker cp keeps the numeric owner of the source, although its manual says that root will own the files.
     if archive and files.user:
         uid, gid = await _ids_of(files, files.user)
         for item in items:

@@ -102,7 +102,10 @@ def read_rows(text: str, base: str) -> tuple[Entry, ...]:
 
 
 def read_headers(stream: BinaryIO, path: str) -> Folder:
-    """Lists a directory from the headers in its tar stream. Stops early at ``_MAX_BYTES`` or ``_TIMEOUT``."""
+    """Lists a directory from the headers in its tar stream.
+
+    The list is partial if the stream exceeds ``_MAX_BYTES`` or takes longer than ``_TIMEOUT`` seconds.
+    """
     entries: dict[str, Entry] = {}
     end = time.monotonic() + _TIMEOUT
     with tarfile.open(fileobj=stream, mode="r|", bufsize=1024 * 1024) as tar:

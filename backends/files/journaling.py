@@ -70,5 +70,5 @@ async def journaled(changer: Changer, container: Container, line: str, work: Cor
         ending, detail = ChangeStatus.REFUSED, str(error)
         raise
     finally:
-        with contextlib.suppress(OSError):  # a full disk must not hide what became of the file
+        with contextlib.suppress(OSError):  # a failure to write the log must not mask the result of the copy
             changer.journal.append(entry.ended(ending, detail, changer.now() - started))

@@ -20,7 +20,7 @@ from typing import BinaryIO, Self, cast
 from backends.errors import BackendError, Conflict, NotFound
 from backends.files.permissions import Permissions, describe_changes
 
-#: Bytes that are copied at once.
+#: Buffer size for copying, in bytes.
 BLOCK = 1024 * 1024
 #: Name suffix of staging directories.
 PART = ".dnet-part"
@@ -39,7 +39,8 @@ class CopyProgress:
     skipped: list[str] = field(default_factory=list)
     """The skipped entries, each with its reason."""
     warning: str = ""
-    """A warning about a completed copy: a changed owner or mode, or a leftover staging directory."""
+    """A warning to show after the copy, such as that a file's owner changed or a temporary directory was left behind.
+    """
 
 
 class CountingReader:
@@ -79,7 +80,10 @@ class Item:
     name: str
     """Path relative to the copied directory; empty for the copied file or directory itself."""
     header: tarfile.TarInfo
-    """File type, mode, owner and modification time. For a hard link, ``linkname`` is another item's ``name``."""
+    """The tar header, with the file type, mode, owner and modification time.
+
+    For a hard link, its ``linkname`` is the ``name`` of the item that it links to.
+    """
     content: str | bytes = b""
     """Path of the local file, or the data itself."""
 
@@ -151,7 +155,7 @@ def destination_for(name: str, target: str, *, is_folder: bool, contents: bool =
     if not destination.parent.is_dir():
         raise NotFound(f"There is no directory {destination.parent} on this machine.", status=404)
     old, new = _kind_at(destination), FOLDER if is_folder else FILE
-    if old in (FOLDER, SPECIAL) or (old and is_folder):  # other conflicts show only after unpacking
+    if old in (FOLDER, SPECIAL) or (old and is_folder):  # other conflicts are detected after unpacking
         raise not_replaced(destination, old, new)
     return destination
 
@@ -258,7 +262,7 @@ class StagedCopy:
         for part in (part for part, path in moves if path.exists()):
             with contextlib.suppress(PermissionError), part.open("rb") as file:
                 os.fsync(file.fileno())  # some file systems report a full disk only now
-        # Folders get their modes last: one that is read-only could be neither moved nor removed.
+        # Set directory modes last, because a read-only directory could be neither moved nor removed.
         modes = {self._target / path.relative_to(self._part): member for path, member in self._folders.items()}
         modes = {path: member for path, member in modes.items() if not os.path.lexists(path)}
         warning = self.permission_changes(done=True)
@@ -270,7 +274,7 @@ class StagedCopy:
                 _set_metadata(path, modes[path])
 
     def discard(self) -> None:
-        """Removes the staging directory."""
+        """Removes the temporary directory into which the files were unpacked."""
         if self._stage:
             shutil.rmtree(self._stage, ignore_errors=True)
 
@@ -308,7 +312,7 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
             _set_metadata(path, member)
         else:
             skipped.append(f"{member.name} is not a file, directory or link")
-    # Links come last, when all their parents are real folders: nothing is ever written through one.
+    # Create symlinks last, when all their parents are real directories, so that nothing is written through a symlink.
     for path, linkname in links.items():
         if os.path.lexists(path):
             skipped.append(f"the link {path.relative_to(part)} has the same name as another copied file")
@@ -349,7 +353,7 @@ def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
         raise not_replaced(target, old, new)
     if target.parent.stat().st_dev != part.parent.stat().st_dev:
         raise BackendError(
-            f"Nothing was copied: {target.parent} is a separate mount in the destination.",
+            f"Nothing was copied: {target.parent} is a separate mount inside the destination.",
             hint="Copy that directory separately.",
         )
     if not os.access(target.parent, os.W_OK | os.X_OK):

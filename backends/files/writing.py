@@ -41,7 +41,7 @@ from backends.files.tree import (
 from backends.state.wording import listing
 
 _T = TypeVar("_T")
-#: Seconds that removing a staging folder may take after a failure.
+#: Timeout in seconds for removing a staging directory after a failure.
 _CLEANUP_TIMEOUT = 30.0
 #: Number of entries above which listing a directory is faster than looking up each entry.
 _MANY = 10
@@ -55,7 +55,7 @@ class Overwrite:
     risk: str = ""
     """A warning about files that must be overwritten in place, such as bind-mounted ones; empty if there are none."""
     permissions: str = ""
-    """Describes the files that get a different owner or mode, if any."""
+    """A message that lists the files whose owner or mode will change; empty if there are none."""
     local: bool = False
     """True if the files are on this machine rather than in the container."""
 
@@ -67,7 +67,7 @@ class Overwrite:
 
 
 class Declined(BackendError):
-    """Raised if an overwrite was not confirmed; nothing was written."""
+    """Raised if the user did not confirm overwriting a file. Nothing was written."""
 
 
 #: Called before every overwrite; raises ``Declined`` to prevent it.
@@ -139,7 +139,7 @@ class _Upload:
         self._base = path if merge else posixpath.dirname(path)
         self._stage_name = f".{posixpath.basename(path)[:50]}.{secrets.token_hex(6)}{PART}"
         self._paths: list[str] = []
-        """Destination paths of the staged items, in item order."""
+        """Destination paths of the items that are uploaded to a temporary directory first, in upload order."""
         self._replaced: dict[str, Entry | None] = {}
         """Files to be replaced, by path; ``None`` if the owner and mode could not be read."""
         self._mounted: list[str] = []
@@ -336,7 +336,7 @@ class _Upload:
             raise
         before, stages = self._state, self._stages
         if self._replaced:
-            self._stages = set()  # not cleaned up from here on: they may hold the only complete files
+            self._stages = set()  # keep the staging directories on failure: they may hold the only complete files
             staged_dirs = listing([f"{stage}/new" for stage in sorted(stages)])
             self._state = (
                 f"{before} Old files may be replaced or missing; all the new files are in {staged_dirs}.".strip()
@@ -425,8 +425,8 @@ class _Upload:
             await files.run("rm", "-rf", stage)
         if await files.stat(stage) is None:
             return True
-        # The API has no delete call. But the engine removes an existing entry before it creates a new one, and a hard
-        # link to a missing file cannot be created.
+        # The archive API cannot delete, so upload a hard link to a missing file instead. The engine first removes the
+        # existing directory, and then fails to create the link.
         folder, name = posixpath.split(stage)
         header = tarfile.TarInfo(name)
         header.type, header.linkname = tarfile.LNKTYPE, f"{name}.none"
@@ -464,7 +464,13 @@ class _InPlace:
             code, _, errors = await files.run("dd", "if=/dev/null", f"of={path}", "conv=notrunc", user=user)
             if code == 0:
                 return cls(files, path, user)
-        reason = errors if code < 126 else "the image has no dd" if files.running else "the container is not running"
+        reason = (
+            errors
+            if code < 126
+            else "the image has no `dd` command"
+            if files.running
+            else "the container is not running"
+        )
         raise BackendError(
             f"{path} is a single-file mount and cannot be written: {reason}. Nothing was copied.",
             hint="Change the mount's source instead: the Docker config, or the file on the node.",

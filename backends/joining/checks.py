@@ -34,7 +34,7 @@ class CheckState(StrEnum):
     WAIT = "wait"
     """Still being tested."""
     NONE = "none"
-    """Impossible to test, since an earlier check failed."""
+    """Skipped, because an earlier check failed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +47,7 @@ class Check:
     short: str = ""
     """Short text for a table cell."""
     message: str = ""
-    """The check's result in full, of which ``short`` is a summary; may be empty."""
+    """The full description of the check's result; may be empty."""
     fix: str = ""
     """Command that fixes the problem when run on the machine; empty if there is none."""
 
@@ -66,7 +66,7 @@ class PreflightResults:
     engine_problem: BackendError | None = None
     ports: PortResults | None = None
     ahead: float | None = None
-    """Seconds by which the machine's clock is ahead of this manager's."""
+    """Seconds by which the joining machine's clock is ahead of the manager's clock."""
 
 
 def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
@@ -156,7 +156,7 @@ def _membership(info: EngineInfo, snapshot: Snapshot) -> Check:
     if member.state == "pending":
         short, message = "pending", "It is already trying to join a swarm; abort that first."
     elif member.state == "locked":
-        short, message = "locked", "It is a locked manager of a swarm."
+        short, message = "locked", "It is already a manager of a swarm, and is locked (autolock)."
     elif member.state == "error" and not member.node_id:
         reason = member.error or "no reason given"
         short, message = "error", f"It failed to join a swarm, or cannot work as a swarm node: {reason}."
@@ -243,7 +243,7 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
         message = "Another program uses this port there: the engine would not be able to listen on it."
         return Check(id, CheckState.FAIL, "in use", message)
     if managers and role == "worker":
-        # Only managers are connected to on this port; it matters once the worker is promoted.
+        # Only managers listen on this port, so a worker needs the inbound direction only after a promotion.
         probes = [p for p in probes if not p.inbound] or probes
     inbound = [p for p in probes if p.inbound and p.result is Reachability.NO]
     outbound = [p for p in probes if not p.inbound and p.result is Reachability.NO]
@@ -252,7 +252,7 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
         sentences = list(_describe_failures(protocol, probes, inbound, outbound))
         failed = {(p.port, p.protocol) for p in (*inbound, *outbound)}
         fixes = [fix for fix in ports.fixes if (fix.port, fix.protocol) in failed]
-        # A check has one fix. The next appears when the checks are repeated.
+        # A check shows only one fix. If another is needed, it appears when the checks are run again.
         command = fixes[0].command if fixes else ""
         if nodes := [fix.node for fix in fixes if fix.command == command and fix.node and fixes[0].node]:
             sentences.append(f"Run the fix on {listing(nodes, 3)}.")
@@ -280,7 +280,11 @@ def _untested(probes: Sequence[Probe]) -> str:
 def _describe_failures(
     protocol: str, probes: Sequence[Probe], inbound: Sequence[Probe], outbound: Sequence[Probe]
 ) -> Iterator[str]:
-    """Yields sentences about the failed ones among ``probes``, which are given by direction."""
+    """Yields sentences that describe the failed tests of one port, and say which firewall to check.
+
+    ``probes`` are all tests of the port. ``inbound`` are the failed tests to the new node, and ``outbound`` are the
+    failed tests from it.
+    """
     verb = "No packets arrive" if protocol == "udp" else "No connection"
     if inbound:
         tested = sum(1 for p in probes if p.inbound and p.result is not Reachability.UNKNOWN)

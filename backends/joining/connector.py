@@ -1,4 +1,4 @@
-"""Reaches the swarm's nodes, and machines that are about to join it, through their links."""
+"""Provides connections for running commands on swarm nodes, and on machines that are about to join the swarm."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.errors import BackendError, Unreachable
 
 
 class LinkConnector:
-    """Implements ``HostConnector``."""
+    """Connects to swarm nodes, and to machines that are about to join the swarm. Implements ``HostConnector``."""
 
     def __init__(self, cluster: Cluster, logins: Logins, engine_for: Callable[[NodeLink], Engine]) -> None:
         self._cluster, self._logins, self._engine_for = cluster, logins, engine_for
@@ -24,7 +24,10 @@ class LinkConnector:
         return self._targets[-1]
 
     def machine(self, node_id: str) -> Machine | str:
-        """The node's link must be able to run commands already; this does not connect."""
+        """Returns an object that runs commands on a swarm node, or a message that says why that is not possible.
+
+        Uses the existing connection to the node, and never opens one.
+        """
         snapshot, nodes = self._cluster.snapshot, self._cluster.nodes
         link, status = (nodes.link(node_id), nodes.access_status(node_id)) if nodes is not None else (None, None)
         if link is None or link.lacks(Capability.COMMANDS, snapshot.engines.get(node_id, snapshot.engine)):
@@ -33,13 +36,17 @@ class LinkConnector:
         return LinkMachine(snapshot.nodes[node_id].name if node_id in snapshot.nodes else "this machine", link, status)
 
     async def aclose(self) -> None:
-        """Closes the links to all machines that are being added to the swarm."""
+        """Closes the connections to all machines that are being added to the swarm."""
         targets, self._targets = self._targets, []
         await asyncio.gather(*(target.close() for target in targets), return_exceptions=True)
 
 
 class LinkMachine:
-    """Implements ``Machine``. It uses sudo only if ``status`` says that the engine is reached that way."""
+    """Runs commands on a host over an existing connection. Implements ``Machine``.
+
+    Its ``sudo`` attribute is true only if ``status`` shows that dnet-tui already uses sudo to access Docker on the
+    host.
+    """
 
     def __init__(self, name: str, link: NodeLink, status: NodeAccessStatus | None = None) -> None:
         self.name, self._link = name, link
@@ -53,7 +60,10 @@ class LinkMachine:
 
 
 class LinkTarget:
-    """Implements ``JoinTarget``. ``text`` is the address that the user entered."""
+    """The connection to a machine that is about to join the swarm. Implements ``JoinTarget``.
+
+    ``text`` is the address that the user entered.
+    """
 
     def __init__(self, text: str, engine: Engine) -> None:
         self._text, self.engine, self._link = text, engine, engine.link

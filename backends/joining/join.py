@@ -106,7 +106,7 @@ class JoinOperation:
         self._update(done="token")
         if not remote:
             message = "The advertise address of this manager is unknown."
-            self._enter(JoinPhase.REFUSED, message, "docker swarm init --advertise-addr")
+            self._enter(JoinPhase.REFUSED, message, "It is set with docker swarm init --advertise-addr.")
             return self.progress
         request = join_request(remote, token, self.advertise)
         where = self.target.login
@@ -123,7 +123,7 @@ class JoinOperation:
         return self.progress
 
     def _enter(self, phase: JoinPhase, message: str, hint: str = "", engine_error: str = "", done: str = "") -> None:
-        """Moves on to ``phase``, and replaces all that was said about the previous one."""
+        """Sets the join's phase, and replaces the message, hint and error of the previous phase."""
         self._update(done=done, phase=phase, message=message, hint=hint, engine_error=engine_error)
 
     async def follow(self) -> None:
@@ -161,9 +161,7 @@ class JoinOperation:
                 message = f"{self.target.login} has not joined, and its engine has stopped trying."
                 self._enter(JoinPhase.GAVE_UP, message, engine_error=member.error)
             elif self.progress.phase is JoinPhase.RUNNING:
-                self._update(
-                    phase=JoinPhase.PENDING, message=member.error or "It is not in the swarm yet, but still trying."
-                )
+                self._update(phase=JoinPhase.PENDING, message=member.error or "It is still trying to join the swarm.")
             return False
         self._update(done="certificate", phase=JoinPhase.RUNNING)
         return True

@@ -33,7 +33,7 @@ class JoinCandidate:
     preflight: PreflightResults = _NO_RESULTS
     checks: tuple[Check, ...] = ()
     since: float = 0.0
-    """Start of the last check, in seconds since the epoch."""
+    """Time at which the machine's pre-join checks last started, in seconds since the epoch."""
     checking: bool = False
     join_when_ready: bool = False
     """True if the user confirmed the join while the checks were still running."""
@@ -163,9 +163,10 @@ class JoinQueue:
         self._start_task(id, self._run_preflight(id, again))
 
     def join(self, id: int) -> None:
-        """Starts joining a machine to the swarm, even if it failed its checks, so ask the user first in that case.
+        """Starts joining a queued machine to the swarm.
 
-        While the checks are still running, it only turns "join when ready" on or off.
+        Failed checks do not prevent this, so the caller must get the user's confirmation first. If the checks are still
+        running, this only toggles whether the machine joins automatically once they pass.
         """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "joined", "pending", "gave up"):
@@ -191,14 +192,14 @@ class JoinQueue:
 
     def _with_checks(self, row: JoinCandidate, managers: int) -> JoinCandidate:
         if row.progress is not None:
-            return row  # its checks date from before it joined
+            return row  # keep the check results from before the join
         other_managers = managers - 1 if row.role == "manager" else 0
         return replace(
             row, checks=evaluate(row.preflight, row.role, self._cluster.snapshot, other_managers=max(0, other_managers))
         )
 
     def _update(self, id: int, **changes: Any) -> None:
-        """Changes a row, unless it has been removed."""
+        """Updates the fields of a queued machine. Does nothing if the machine has been removed from the queue."""
         if id in self._rows:
             self._rows[id] = replace(self._rows[id], **changes)
             self.on_change()

@@ -12,7 +12,7 @@ from backends.cluster_api import Machine
 from backends.on_node.procfs import socket_rows
 from backends.on_node.tables import parse_endpoint
 
-#: Seconds that a machine may take to report its facts.
+#: Timeout in seconds for collecting a machine's system information.
 _TIMEOUT = 15.0
 #: Kernel modules that the swarm's networks need.
 MODULES = ("vxlan", "ip_vs", "br_netfilter")
@@ -27,16 +27,16 @@ class Facts:
     ahead: float | None = None
     """Seconds by which the machine's clock is ahead of the local clock."""
     uncertainty: float = 0.0
-    """Maximum error of ``ahead``: half the round trip."""
+    """Maximum error of the clock offset ``ahead`` in seconds, which is half the round-trip time."""
     missing: tuple[str, ...] = ()
-    """Kernel modules that are neither loaded nor available."""
+    """Kernel modules that swarm networking needs, and that are neither loaded nor available."""
     uplink: str = ""
-    """Source address that the machine uses to reach the ``towards`` address of ``fetch_facts``."""
+    """The source IP address that the machine uses to reach the manager (``towards`` in ``fetch_facts``)."""
     tcp: frozenset[int] | None = None
     """Listening TCP ports; ``None`` if they could not be read from ``/proc/net``."""
     udp: frozenset[int] | None = None
     firewall: str = ""
-    """``ufw`` or ``firewalld``, if it is active."""
+    """The active firewall manager, ``ufw`` or ``firewalld``; empty if neither is active."""
 
 
 #: The socket tables come last, because long output is cut off. Of the TCP sockets, only listeners (0A) are sent.
@@ -67,7 +67,7 @@ async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
     script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if shell_safe else "")
     done = await machine.run(f"sh -c {shlex.quote(script)}", limit=_TIMEOUT)
     facts = read_facts(done.stdout.decode("utf-8", "replace"))
-    if done.skipped:  # a port that was cut off must not count as free
+    if done.skipped:  # the output was truncated, so a port that is not listed may still be in use
         facts = replace(facts, tcp=None, udp=None)
     before, started_at = asyncio.get_running_loop().time(), time.time()
     clock = await machine.run("date +%s.%N", limit=_TIMEOUT)

@@ -25,9 +25,9 @@ from backends.probe import responses
 from backends.swarm_ports import GOSSIP_PORT as GOSSIP_PORT
 from backends.swarm_ports import MANAGER_PORT, PortCheck, PortTester, run_checks, split_port, tcp_ports, udp_ports
 
-#: Seconds that a connection or a datagram may take.
+#: Timeout in seconds for a TCP connection attempt or a UDP datagram.
 _TIMEOUT = 3.0
-#: Key of the joining machine in a ``PortCheck``; a node's key is its position.
+#: Key of the joining machine in a ``PortCheck``. An existing node's key is its index in the list of nodes.
 _NEW = "new"
 
 
@@ -76,7 +76,7 @@ class PortFix:
     protocol: str
     command: str
     node: str = ""
-    """Where to run them; empty for the joining machine."""
+    """Name of the swarm node on which to run the commands; empty if they are for the joining machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +89,7 @@ class PortResults:
     probes: tuple[Probe, ...] = ()
     busy: tuple[int, ...] = ()
     fixes: tuple[PortFix, ...] = ()
-    """The joining machine's come first."""
+    """Firewall commands that open the blocked ports. Those for the joining machine come first."""
 
 
 async def check_ports(
@@ -97,8 +97,8 @@ async def check_ports(
 ) -> PortResults:
     """Tests the swarm ports between ``candidate``, a machine about to join, and the swarm's ``nodes``.
 
-    Both directions are tested, which takes up to ten seconds. ``others`` are the addresses of the nodes that are not
-    tested, which a fix must admit too. Never raises ``BackendError``.
+    Both directions are tested, which takes up to ten seconds. ``others`` are the addresses of the remaining, untested
+    nodes; the suggested firewall rules allow those too. Never raises ``BackendError``.
     """
     ends = {_NEW: candidate} | {str(number): node for number, node in enumerate(nodes)}
     checks: list[PortCheck] = []
@@ -141,7 +141,7 @@ async def check_ports(
 async def _fixes(
     key: str, ends: Mapping[str, PortEnd], failed: Sequence[PortCheck], others: Sequence[str]
 ) -> list[PortFix]:
-    """Returns the fixes for the ``failed`` checks in the firewall of the end ``key``."""
+    """Returns the firewall commands to run on the host ``ends[key]`` to open the ports whose tests ``failed``."""
     end, fixes = ends[key], []
     names = dict.fromkeys(name for source, target, name in failed if key in (source, target))
     state = await read_network(end.machine) if names and end.machine is not None else None
@@ -170,7 +170,7 @@ async def _tester(end: PortEnd, programs: list[NodeProgram]) -> PortTester:
 
 
 async def _listen(tester: PortTester, ports: Sequence[int]) -> dict[int, str]:
-    """Opens TCP ports for the test. Returns an error message for each port that stays closed."""
+    """Starts listening on TCP ports for a port test. Returns an error message for each port where that failed."""
     try:
         return (await tester.request(responses.ListenResults, "listen", ports=ports)).problems
     except BackendError as error:

@@ -95,7 +95,7 @@ def address_of(node: Node) -> str:
 
 
 def manager_host(snapshot: Snapshot) -> str:
-    """Returns the address at which other machines reach this manager; empty if unknown."""
+    """Returns the address at which other machines reach the manager that dnet-tui is connected to; empty if unknown."""
     node = snapshot.nodes.get(snapshot.node_id)
     address = address_of(node) if node is not None else ""
     return address or (reachable_address(snapshot.engine.swarm.node_addr) if snapshot.engine is not None else "")

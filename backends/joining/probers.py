@@ -13,7 +13,7 @@ from backends.node_program import PORT_TEST, PROBE, NodeProgram
 from backends.probe import responses
 from backends.swarm_ports import PortTester
 
-#: Seconds that freeing the ports may take.
+#: Timeout in seconds for closing the test's listening ports.
 _STOP_TIMEOUT = 2.0
 
 
@@ -46,7 +46,7 @@ class Bash(PortTester):
 
 
 async def read_network(machine: Machine) -> responses.NodeNetState | None:
-    """Returns a machine's interfaces and firewall rules; ``None`` without root or Python there."""
+    """Returns a machine's interfaces and firewall rules; ``None`` if root access or Python is not available on it."""
     with contextlib.suppress(BackendError):
         program = NodeProgram(await machine.start(PROBE.command()), machine.name, PROBE)
         try:
@@ -58,10 +58,10 @@ async def read_network(machine: Machine) -> responses.NodeNetState | None:
 
 
 async def start_tester(machine: Machine, bash: str, programs: list[NodeProgram]) -> PortTester:
-    """Returns a tester that uses Python on ``machine``, or else the bash at the path ``bash``, if there is one.
+    """Returns an object that runs port tests on ``machine``, using Python if possible.
 
-    Without either, the tester skips all tests. A program that was started is added to ``programs``, and must be passed
-    to ``stop``. Never raises ``BackendError``.
+    The fallback is the shell at the path ``bash``. If that is empty too, all tests are skipped. If a Python process is
+    started, it is appended to ``programs``, and the caller must pass it to ``stop``. Never raises ``BackendError``.
     """
     try:
         program = NodeProgram(await machine.start(PORT_TEST.command()), machine.name, PORT_TEST)

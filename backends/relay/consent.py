@@ -1,4 +1,4 @@
-"""What the user has allowed the relay service to do."""
+"""Records on which nodes the user has allowed dnet-tui to start its relay service, and with which images."""
 
 from __future__ import annotations
 
@@ -11,18 +11,27 @@ from backends.model import Node
 
 @dataclass(frozen=True, slots=True)
 class Consent:
-    """The nodes that may be served, and the images that they may use. The default allows nothing."""
+    """The nodes on which the user allows dnet-tui to start a relay task, and the images that those tasks may use.
+
+    The default allows nothing.
+    """
 
     automatic: bool = False
-    """True if any node and image is allowed."""
+    """True if the user has allowed all nodes and all images in advance."""
     relay_image: str = ""
     plans: Mapping[str, RelayPlan] = field(default_factory=dict)
-    """The plans that the user has agreed to, by node ID."""
+    """For each node ID, the plan that the user confirmed, which names the image for the node's relay task."""
     left_out: frozenset[str] = frozenset()
-    """The nodes that were in the swarm at the first yes, and in no plan. Nodes that join later are covered."""
+    """IDs of the nodes that the user has not approved although they were in the swarm at the first confirmation.
+
+    Nodes that join the swarm later count as approved.
+    """
 
     def adding(self, plans: Sequence[RelayPlan], node_ids: Collection[str]) -> Consent:
-        """Returns the consent after a yes to ``plans``. ``node_ids`` are all nodes of the swarm."""
+        """Returns a copy that also includes ``plans``, which the user has just confirmed.
+
+        ``node_ids`` are the IDs of all nodes in the swarm.
+        """
         agreed = {**self.plans, **{plan.node_id: plan for plan in plans}}
         return replace(self, plans=agreed, left_out=frozenset(self.left_out if self.plans else node_ids) - set(agreed))
 
@@ -30,15 +39,16 @@ class Consent:
         return self.automatic or (bool(self.plans) and node_id not in self.left_out)
 
     def images(self, node_id: str) -> set[str]:
-        """Returns the images that a node may use even if it has to pull them."""
+        """Returns the images that the user has allowed a node to pull for its relay task."""
         if (own := self.plans.get(node_id)) is not None and own.image:
             return {own.image} if own.may_pull else set()
         return {self.relay_image, *(plan.image for plan in self.plans.values() if plan.may_pull)} - {""}
 
     def image_for(self, plan: RelayPlan, node: Node, last_id: str = "") -> str:
-        """Returns the image to use on ``node``, whose present plan is ``plan``; empty if none is allowed.
+        """Returns the image for the relay task on ``node``, or ``""`` if the user has not allowed any usable image.
 
-        ``last_id`` is the ID of the image that the node's last link borrowed. A node never pulls an image ID.
+        ``plan`` holds the currently proposed image. ``last_id`` is the ID of the image that the node's previous relay
+        task used. An image ID is always allowed, because it never causes a pull.
         """
         if plan.image and not plan.may_pull:
             return plan.image
@@ -46,6 +56,6 @@ class Consent:
             return last_id
         if plan.image and (self.automatic or plan.image in self.images(node.id)):
             return plan.image
-        # The service whose image was borrowed may have been removed.
+        # The service whose image was to be reused may have been removed. Fall back to the image that was approved.
         agreed = self.plans.get(node.id)
         return agreed.image if agreed is not None and agreed.may_pull and node.takes_tasks else ""

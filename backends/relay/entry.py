@@ -1,9 +1,11 @@
-"""Builds the first program of a relay task: ``entry ROOT PROGRAM [ARG…]``.
+"""Builds the tiny executable that is the entrypoint of dnet-tui's relay tasks: ``entry ROOT PROGRAM [ARG…]``.
 
-It changes its root directory to ``ROOT`` and executes ``PROGRAM`` with an empty environment, or exits with
-``EXEC_FAILED``. No program of the node can do this safely: the dynamic loader would first read the borrowed image's
-``/etc/ld.so.preload``, and an image can defeat any mount over that path with a symlink and a ``VOLUME``. So this is a
-static executable of three system calls.
+It calls ``chroot(ROOT)`` and executes ``PROGRAM`` with an empty environment, or exits with ``EXEC_FAILED``.
+
+A relay task reuses an untrusted image that is already on the node, so no code from that image may run. The node's own
+``chroot`` command would be unsafe: the dynamic loader would first read the image's ``/etc/ld.so.preload``, and an image
+can defeat any mount over that path with a symlink and a ``VOLUME``. This executable is static and makes only three
+system calls.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ class _Processor(NamedTuple):
     bits: int
     flags: int
     code: str
-    """The instructions in hexadecimal, in memory order."""
+    """The machine code as a hex string, with the bytes in memory order."""
 
 
 _X86_64 = _Processor(
@@ -77,12 +79,12 @@ _ARM = _Processor(
     "0170a0e3"  # mov r7, 1             exit
     "000000ef",  # svc 0
 )
-#: By the architecture that a node reports, which is that of ``uname -m``.
+#: The machine code for each architecture. The keys are what a node reports, which is the output of ``uname -m``.
 MACHINES = {"x86_64": _X86_64, "aarch64": _AARCH64, "armv6l": _ARM, "armv7l": _ARM, "armv8l": _ARM}
 
 
 def executable(architecture: str) -> bytes:
-    """Returns the program as an ELF file, for a key of ``MACHINES``. The layout is described in elf(5)."""
+    """Returns the relay task's entrypoint as an ELF file (see elf(5)) for ``architecture``, a key of ``MACHINES``."""
     machine = MACHINES[architecture]
     wide, code = machine.bits == 64, bytes.fromhex(machine.code)
     header = struct.Struct("<4s3B9xHHI3QI6H" if wide else "<4s3B9xHHI3II6H")

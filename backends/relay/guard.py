@@ -1,4 +1,8 @@
-"""Removes a half-created hub if dnet-tui is killed. Once the hub runs, it does the removing itself."""
+"""Cleans up if dnet-tui is killed while it creates the relay container on the manager (hub).
+
+A separate process removes the container that was never started, and its image. A container that has started cleans up
+after itself.
+"""
 
 from __future__ import annotations
 
@@ -27,14 +31,20 @@ _PROGRAM = "import sys; sys.path[:] = sys.argv[2:]; from backends.relay import g
 
 
 def guarded(engine: Engine, label: str) -> contextlib.AbstractAsyncContextManager[None]:
-    """While the block runs, a process waits to remove the images and unstarted containers that have ``label``."""
+    """Returns a context manager that cleans up on ``engine`` if dnet-tui is killed inside the ``with`` block.
+
+    A separate process then removes the images and never-started containers that have ``label``.
+    """
     link = engine.link
     return _here(link.spec, label) if isinstance(link, LocalNodeLink | TcpNodeLink) else _on_manager(link, label)
 
 
 @contextlib.asynccontextmanager
 async def _here(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
-    """Keeps a shell on this machine, which runs ``main`` if its input ends without a line."""
+    """Runs a local shell that calls ``main`` to clean up if dnet-tui dies inside the ``with`` block.
+
+    On a normal exit, dnet-tui writes a line to the shell's stdin. End of file without that line triggers the cleanup.
+    """
     request = json.dumps([spec.url, spec.tls, label], default=str)
     python = (sys.executable, "-I", "-B", "-c", _PROGRAM, request, *sys.path)
     command = ("/bin/sh", "-c", 'read -r line || exec "$@"', "dnet-tui relay", *python)
@@ -52,7 +62,10 @@ async def _here(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
 
 @contextlib.asynccontextmanager
 async def _on_manager(link: NodeLink, label: str) -> AsyncIterator[None]:
-    """Keeps a shell on the manager, since no other process has our login."""
+    """Runs a shell on the manager that cleans up if dnet-tui dies inside the ``with`` block.
+
+    A local process could not do this, because it cannot use dnet-tui's SSH connection to the manager.
+    """
 
     async def guard() -> None:
         with contextlib.suppress(BackendError):
@@ -76,7 +89,10 @@ async def _on_manager(link: NodeLink, label: str) -> AsyncIterator[None]:
 
 
 def main(request: str) -> None:
-    """Runs in the process that outlives dnet-tui."""
+    """Removes the images and never-started containers that a killed dnet-tui has left. Runs in a separate process.
+
+    ``request`` is a JSON list: the engine's URL, its TLS settings, and the label of the objects to remove.
+    """
     url, tls, label = json.loads(request)
     if tls is not None:
         ca, cert, key = (name and Path(name) for name in tls[:3])

@@ -1,7 +1,8 @@
-"""The hub: a container whose sshd serves its standard streams, and forwards the connections that tasks make to it.
+"""The relay container on the manager (hub), which forwards connections from the nodes' relay tasks to dnet-tui.
 
-A port is open only while a task starts. Anybody may connect to it, so the name that a caller sends is only a claim.
-It counts once the caller has proved that it holds the task's host key.
+The container runs sshd on its stdin and stdout, and dnet-tui logs in through the Docker API. While a relay task is
+starting, dnet-tui has that sshd listen on a TCP port. Anyone can connect to the port, so the name that a client sends
+is trusted only after the client has proved that it holds the task's SSH host key.
 """
 
 from __future__ import annotations
@@ -22,14 +23,15 @@ from backends.relay.guard import guarded
 from backends.relay.planning import RelayFailed, RouteFailed
 from backends.ssh.channels import BufferedChannel, channel_options
 
-#: Limits for callers that have proved nothing yet: seconds to send a name, its length, and callers at once.
+#: Limits for unauthenticated clients: seconds to send a name, length of the name, and number of concurrent clients.
 _NAME_TIMEOUT, _MAX_NAME, _MAX_NAMELESS = 5.0, 128, 256
-#: Seconds between heartbeats, and seconds of silence after which a hub ends. Removing everything takes 4 s more.
+#: Seconds between heartbeats, and seconds without input after which the container shuts down. Its cleanup takes
+#: another 4 s.
 _HEARTBEAT_INTERVAL, _MAX_SILENCE = 0.5, 5
 
 
 class _Call(BufferedChannel):
-    """A connection to the hub's port."""
+    """An incoming TCP connection to the relay container on the manager, normally from a node's relay task."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -61,7 +63,10 @@ class _Call(BufferedChannel):
 
 
 class Hub:
-    """A running hub. Closing it ends its container, and all connections through it."""
+    """A running relay container, which forwards TCP connections to and from dnet-tui over SSH.
+
+    Closing it stops the container and ends all forwarded connections.
+    """
 
     def __init__(
         self,
@@ -76,7 +81,7 @@ class Hub:
         self.container_id, self._session, self.connection, self._key = container_id, session, connection, key
         self._expected: dict[str, Callable[[_Call], Awaitable[None]]] = {}
         self._nameless: dict[_Call, None] = {}
-        """The callers that have not sent a name yet, oldest first."""
+        """The incoming connections whose clients have not identified themselves yet, oldest first."""
         self._tasks = {asyncio.create_task(self._send_heartbeats(), name="relay heartbeat")}
 
     @classmethod
@@ -92,10 +97,13 @@ class Hub:
         main_hub_id: str = "",
         max_silence: int = _MAX_SILENCE,
     ) -> Hub:
-        """Starts a hub on ``engine``. Raises ``BackendError``.
+        """Starts a relay container (hub) on ``engine``, and logs in to its sshd. Raises ``BackendError``.
 
-        When it ends, it removes all objects that have the label ``removes``, if that is given.
-        Input to this hub also keeps the hub ``main_hub_id`` alive: on a slow uplink, an upload delays all heartbeats.
+        If ``removes`` is given, the container removes the Docker objects with that label before it exits.
+
+        The container exits after ``max_silence`` seconds without input from dnet-tui. Input to this container also
+        keeps the container ``main_hub_id`` alive, because on a slow uplink, an upload to one delays the heartbeats to
+        the other.
         """
         public = key.export_public_key().decode().strip()
         command = specs.command(specs.MAIN_HUB if removes else specs.HUB, public, str(max_silence), name, removes)
@@ -115,8 +123,9 @@ class Hub:
             )
         except ConnectionError as error:
             output = " ".join(errors.decode("utf-8", "replace").split()) or str(error)
-            hint = "It needs bash, OpenSSH's sshd and the docker CLI on that machine, and /var/run/docker.sock."
-            raise Unreachable(f"The relay service's hub container did not start: {output}.", hint=hint) from error
+            hint = "It needs bash, OpenSSH's sshd, the docker CLI and /var/run/docker.sock on that machine."
+            where = "on the manager" if removes or main_hub_id else "on the node"
+            raise Unreachable(f"dnet-tui's relay container {where} did not start: {output}.", hint=hint) from error
         return cls(id, session, connection, key, remote=remote)
 
     @property
@@ -125,7 +134,10 @@ class Hub:
 
     @contextlib.asynccontextmanager
     async def listen(self, address: str) -> AsyncIterator[int]:
-        """Opens a free TCP port on ``address``, and yields it. Accepted connections stay. Raises ``RouteFailed``."""
+        """Makes the relay container listen on a free TCP port on ``address``, and yields the port number.
+
+        Accepted connections stay open after the ``with`` block. Raises ``RouteFailed``.
+        """
         accept: Any = self._accept
         try:
             options = channel_options(self.connection, tunnel.PACKET)
@@ -139,7 +151,10 @@ class Hub:
     async def expect(
         self, name: str, host_key: asyncio.Future[SSHKey]
     ) -> AsyncIterator[asyncio.Future[SSHClientConnection]]:
-        """Yields a future for the login at the first caller that sends ``name`` and holds ``host_key``."""
+        """Yields a future for the SSH connection to a relay task that is about to connect to this container.
+
+        dnet-tui logs in to the first client that identifies itself as ``name`` and proves that it holds ``host_key``.
+        """
         result: asyncio.Future[SSHClientConnection] = asyncio.get_running_loop().create_future()
         logins: set[asyncio.Task[Any] | None] = set()
 
@@ -151,9 +166,9 @@ class Hub:
                     call.read, call.write, call.close, key=self._key, host_key=expected, remote=self._remote
                 )
             except ConnectionError as error:
-                # A login is attempted only after the host key has matched, so a stranger cannot cause this.
+                # A login is attempted only after the host key has matched, so only the real task can cause this.
                 if isinstance(error.__cause__, asyncssh.PermissionDenied) and not result.done():
-                    hint = "Check whether somebody has changed the relay service, or use SSH."
+                    hint = "Check whether someone has modified dnet-tui's relay service, or use SSH."
                     result.set_exception(RelayFailed("refused dnet-tui's key", hint))
                 raise
             if result.done():
@@ -180,14 +195,17 @@ class Hub:
             task.cancel()
 
     async def _send_heartbeats(self) -> None:
-        """asyncssh sends its keepalives only while it receives nothing."""
+        """Sends a packet at regular intervals, because the relay container exits when it gets no input.
+
+        asyncssh's keepalives are not enough: it sends none while it is receiving data.
+        """
         while self.is_up:
             self.connection.send_debug("")
             await asyncio.sleep(_HEARTBEAT_INTERVAL)
 
     def _accept(self, host: str, port: int) -> _Call:
         call = _Call()
-        # The oldest makes room: a task sends its name at once, so silent callers cannot keep it out.
+        # At the limit, drop the oldest client. A real task sends its name immediately, so idle clients cannot block it.
         if len(self._nameless) >= _MAX_NAMELESS:
             oldest = next(iter(self._nameless))
             del self._nameless[oldest]

@@ -1,4 +1,4 @@
-"""Finds and removes the swarm objects of relay services that have ended."""
+"""Finds and removes the services, configs and networks that dnet-tui's relay service has left behind."""
 
 from __future__ import annotations
 
@@ -18,14 +18,15 @@ from backends.wire.task import tasks as decode_tasks
 
 #: In the order of removal.
 _COLLECTIONS = ("services", "configs", "networks")
-#: Seconds within which a live run replaces a task that has ended, and within which it gives up one that does not start.
+#: Seconds within which a running dnet-tui replaces a relay task that has exited, and within which it gives up on a task
+#: that does not start. A task that stays longer was abandoned.
 _ENDED_GRACE, _START_GRACE = 15.0, 180.0
-#: Seconds after which a run that has no service counts as ended, if its hub cannot be looked up.
+#: Seconds after which a relay without services counts as stopped, if its container on the manager cannot be inspected.
 _IDLE_GRACE = 24 * 3600.0
 
 
 class RelayObject(NamedTuple):
-    """A service, config or network of a relay service."""
+    """A swarm service, config or network that dnet-tui created for its relay service."""
 
     collection: str
     id: str
@@ -41,12 +42,15 @@ async def _list(engine: Engine, collection: str, **filters: Sequence[str]) -> li
 
 
 async def find(engine: Engine) -> list[RelayObject]:
-    """Returns the objects of all runs. Raises ``BackendError``."""
+    """Lists the services, configs and networks that any dnet-tui process created for its relay service.
+
+    Raises ``BackendError``.
+    """
     listings = await asyncio.gather(*(_list(engine, name, label=[RUN_LABEL]) for name in _COLLECTIONS))
     leftovers = []
     for collection, items in zip(_COLLECTIONS, listings, strict=True):
         for item in items:
-            spec = item.get("Spec", item)  # a network has none
+            spec = item.get("Spec", item)  # a network has no Spec
             name, labels = str(spec.get("Name")), as_object(spec.get("Labels"))
             if is_relay(name, labels):
                 id, created = item.get("ID") or item["Id"], rfc3339.parse(item.get("CreatedAt") or item.get("Created"))
@@ -57,13 +61,16 @@ async def find(engine: Engine) -> list[RelayObject]:
 
 
 async def tasks_of(engine: Engine, service_ids: Sequence[str]) -> list[Task]:
-    """Returns the tasks of relay services, which ``Engine.list`` leaves out. Raises ``BackendError``."""
+    """Returns the tasks of the given relay services; ``Engine.list`` hides such tasks. Raises ``BackendError``."""
     items = await _list(engine, "tasks", service=service_ids) if service_ids else []
     return decode_tasks(json.dumps(items).encode(), with_relays=True)
 
 
 async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject]:
-    """Removes the objects of ``runs``, and returns those that are still there. Raises ``BackendError``."""
+    """Removes the relay's services, configs and networks that are labelled with one of the IDs in ``runs``.
+
+    Returns the objects that could not be removed. Raises ``BackendError``.
+    """
 
     async def delete(item: RelayObject) -> bool:
         try:
@@ -76,14 +83,16 @@ async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject
     objects, deleted = [item for item in await find(engine) if item.run in runs], []
     for collection in _COLLECTIONS:
         deleted += await asyncio.gather(*(delete(item) for item in objects if item.collection == collection))
-    # The engine also reports an error if the hub is removing the same network at that moment.
+    # The engine also reports an error if the relay container is removing the same network at that moment.
     return [] if all(deleted) else [item for item in await find(engine) if item.run in runs]
 
 
 def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: bool | None, now: float) -> bool:
-    """Returns whether the run that owns ``objects`` has ended. ``hub_runs`` is ``None`` if that is unknown.
+    """Returns whether the relay that created ``objects`` has stopped, so that they can be removed.
 
-    A hub on another manager cannot be looked up. But a task ends when its hub is gone, and a live run removes it.
+    ``hub_runs`` says whether its relay container on the manager (hub) is running. It is ``None`` if the container is on
+    another manager, where it cannot be inspected. The tasks then decide: a relay task exits when the hub is gone, and a
+    dnet-tui that is still running would soon remove the exited task's service.
     """
     if hub_runs is not None:
         return not hub_runs
@@ -102,9 +111,10 @@ def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: b
 
 
 async def sweep(engine: Engine, snapshot: Snapshot, *, live: str, ended: Collection[str]) -> list[str]:
-    """Removes what ended runs have left, and returns the names. Raises ``BackendError``.
+    """Removes the services, configs and networks of relays that have stopped, and returns their names.
 
-    ``live`` is this program's own run, and ``ended`` are its earlier ones.
+    Each start of the relay has an ID. ``live`` is this process's current ID, whose objects are kept, and ``ended`` are
+    its earlier IDs. Raises ``BackendError``.
     """
     runs: dict[str, list[RelayObject]] = {}
     for item in await find(engine):
@@ -112,7 +122,7 @@ async def sweep(engine: Engine, snapshot: Snapshot, *, live: str, ended: Collect
             runs.setdefault(item.run, []).append(item)
     if not runs:
         return []
-    # The hubs are listed after the objects: a hub starts before its run creates any.
+    # List the relay containers last. Each starts before its objects are created, so a live one cannot be missed.
     hubs, info = await asyncio.gather(_list(engine, "containers/json", label=[RUN_LABEL]), engine.info())
     running = {name for hub in hubs for name in hub.get("Names") or ()}
     services = [item.id for objects in runs.values() for item in objects if item.collection == "services"]

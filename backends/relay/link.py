@@ -1,6 +1,6 @@
-"""The link to a node through its relay task.
+"""The connection to a node through dnet-tui's relay task on that node, used instead of an SSH login.
 
-The task offers only the node's Docker socket. Commands run in a helper container that enters the node's namespaces.
+The task gives access to the node's Docker socket. Commands run in a helper container that enters the node's namespaces.
 """
 
 from __future__ import annotations
@@ -46,7 +46,10 @@ _LOGIN_SHELL = (
 
 
 class RelayNodeLink(NodeLink):
-    """Link over one connection to a relay task. It cannot be reopened: a task serves one connection only."""
+    """A connection to a node through dnet-tui's relay task on that node.
+
+    It cannot be reopened, because the task exits when its only connection ends.
+    """
 
     def __init__(
         self,
@@ -56,9 +59,10 @@ class RelayNodeLink(NodeLink):
         labels: Mapping[str, str],
         start_hub: Callable[[Engine], Awaitable[Hub]] | None = None,
     ) -> None:
-        """``labels`` go on the containers that the link starts.
+        """``labels`` are added to the containers that this object starts on the node.
 
-        ``start_hub`` is needed if the task is not on the node's own network. A hub there opens TCP connections.
+        Pass ``start_hub`` if the relay task is not on the node's host network. It starts a container on the host
+        network, through which ``connect`` then opens TCP connections.
         """
         self.endpoint = f"swarm://{node.name}"
         self._node, self._connection, self._engine_for, self._start_hub = node, connection, engine_for, start_hub
@@ -66,7 +70,7 @@ class RelayNodeLink(NodeLink):
         self._engine: Engine | None = None
         self._is_verified = False
         self._helper: tuple[str, asyncio.Task[None]] | None = None
-        """The ID of the container for commands, and a task that ends with it."""
+        """The ID of the helper container in which commands run, and an asyncio task that finishes when it exits."""
         self._hub: Hub | None = None
         self._starting = asyncio.Lock()
 
@@ -108,7 +112,7 @@ class RelayNodeLink(NodeLink):
     async def shell(self, request: ExecRequest) -> ExecSession:
         env = ("TERM=xterm-256color",) if request.tty else ()
         session = await self._exec(ExecRequest(request.command, request.tty, env=env, size=request.size))
-        cast(Any, session).command = request.command  # it is shown to the user, so without nsenter
+        cast(Any, session).command = request.command  # show the user the command without the nsenter prefix
         return session
 
     async def connect(self, host: str, port: int) -> TcpPipe:
@@ -137,7 +141,10 @@ class RelayNodeLink(NodeLink):
         return str(as_object(await engine.inspect(Key(Kind.IMAGE, f"{self._node.id}/{image}"))).get("Id") or "")
 
     def abort(self) -> None:
-        """Ends the task. The containers that were started through it exit, because their input ends."""
+        """Drops the connection, which makes the node's relay task exit.
+
+        Containers that were started through the connection exit too, because their stdin is closed.
+        """
         self._connection.abort()
 
     async def close(self) -> None:
@@ -151,7 +158,7 @@ class RelayNodeLink(NodeLink):
         if not self._is_verified:
             await engine.connect()
             if (await engine.info()).swarm.node_id != self._node.id:
-                raise WrongEngine(f"The relay service reached an engine that is not {self._node.name}'s.")
+                raise WrongEngine(f"The relay task for {self._node.name} reached another node's engine.")
             self._is_verified = True
         return engine
 
@@ -179,7 +186,7 @@ class RelayNodeLink(NodeLink):
         return session
 
     def _lost(self) -> BackendError:
-        return Disconnected(f"The relay service to {self._node.name} was lost.")
+        return Disconnected(f"The relay connection to {self._node.name} was lost.")
 
 
 async def _until_ended(session: EngineSession) -> None:

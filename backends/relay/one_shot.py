@@ -1,6 +1,7 @@
-"""Runs a helper container on a node that the relay service cannot reach, using only the swarm's control plane.
+"""Runs a temporary diagnostic task on a node that cannot connect to the relay container on the manager.
 
-The container's whole input is in the arguments of a task, and its output is in the task's log. Neither is secret.
+Only the swarm's control plane is used. The task starts a helper container, whose input is passed in the task's
+arguments and whose output is read from the task's log. Anyone with access to a manager can read both.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ _POLL_INTERVAL = 0.5
 
 
 def command(run: RelayRun, input: bytes) -> tuple[str, ...]:
-    """Returns the command of a task whose helper container reads shell code, and then the rest, from ``input``."""
+    """Returns the command of a swarm task that starts a helper container and passes ``input`` to its stdin.
+
+    ``input`` starts with shell code, which the container runs. The rest is the input for that code.
+    """
     job = {
         "socket": specs.SOCKET,
         "seconds": LIFETIME,
@@ -52,9 +56,10 @@ def command(run: RelayRun, input: bytes) -> tuple[str, ...]:
 
 
 async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
-    """Starts a task, and yields its helper container's output. Raises ``BackendError`` once the task has ended.
+    """Runs a helper container on ``node`` through a temporary swarm task, and yields the container's output.
 
-    Closing the generator removes the task.
+    ``input`` is the container's stdin. Raises ``BackendError`` when the task exits or times out. Closing the generator
+    removes the task.
     """
     async with run.service(node, image, command(run, input)) as service:
         loop, lines = asyncio.get_running_loop(), asyncio.Queue[str]()
@@ -80,7 +85,9 @@ async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGe
                     last_line = line[:200]
         finally:
             reader.cancel()
-    raise TimedOut("its one-shot task timed out; check the node's load, and that docker service logs works for it")
+    raise TimedOut(
+        "the temporary diagnostic task timed out; check the node's load, and that docker service logs works for it"
+    )
 
 
 async def _follow(run: RelayRun, service: StartedService, lines: asyncio.Queue[str]) -> None:
@@ -96,6 +103,6 @@ async def _raise_if_over(run: RelayRun, service: StartedService, last_line: str)
         raise Unreachable("the relay service has ended")
     for task in await leftovers.tasks_of(run.engine, [service.id]):
         if task.exit_code == NO_PYTHON:
-            raise Unsupported("it has no Python 3, which the network probe needs")
+            raise Unsupported("the node has no Python 3, which the network probe needs")
         if task.is_over or task.desired_state != "running":
-            raise Unreachable(f"its one-shot task ended: {last_line or task.error or task.message}")
+            raise Unreachable(f"the temporary diagnostic task exited: {last_line or task.error or task.message}")

@@ -1,4 +1,4 @@
-"""Decides which image a node's relay task borrows, and explains why a node cannot be served."""
+"""Chooses the image for dnet-tui's relay task on a node, and explains why a node cannot run that task."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ _EXITS = {
 
 
 class RelayFailed(Unreachable):
-    """The relay service to a node did not start.
+    """Raised if dnet-tui could not connect to a node through its relay service.
 
-    ``reason`` is a few words that follow the node's name. If the failure is ``lasting``, only the user retries.
+    ``reason`` completes a sentence that starts with "the node", such as ``has no sshd``. If ``lasting`` is true, the
+    connection is not retried until the user asks for it.
     """
 
     def __init__(self, reason: str, hint: str = "", *, detail: str = "", lasting: bool = False) -> None:
@@ -30,33 +31,40 @@ class RelayFailed(Unreachable):
 
 
 class RouteFailed(RelayFailed):
-    """A task could not connect to the hub. Another route may work."""
+    """Raised if a node's relay task could not connect to the relay container on the manager.
+
+    The other network (host or overlay) may still work.
+    """
 
     def __init__(self, detail: str = "", hint: str = "") -> None:
-        hint = hint or "The doctor shows whether 4789/udp or 7946 is blocked. After an engine restart, wait a minute."
+        hint = hint or "Run doctor to see if 4789/udp or 7946 is blocked. If Docker just restarted, wait a minute."
         super().__init__("cannot reach the manager", hint, detail=detail)
 
 
 class ImageMissing(RelayFailed):
-    """A node neither has a task's image, nor can it pull it."""
+    """Raised if a node does not have the image for its relay task, and cannot pull it."""
 
     def __init__(self, image: str) -> None:
         super().__init__("lacks the image", "Set relay_image to an image that the node has or can pull.", detail=image)
 
 
 def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
-    """Returns what the relay service would do on ``node``. Of the images that may be pulled, ``prefer`` come first."""
+    """Chooses the image for the relay task on ``node``, or reports why the node cannot run such a task.
+
+    The best choice is a running task's image that is pinned by digest, because it needs no pull. Otherwise, the images
+    in ``prefer`` take priority.
+    """
     if problem := _problem(node):
         return RelayPlan(node.id, problem=problem[0], hint=problem[1])
     own = [task for task in tasks if task.node_id == node.id and task.image and task.container_id]
     running = {task.image for task in own if task.state == "running"}
-    # For any other reference, a node asks the registry first, even if it has the image.
+    # Unless an image is pinned by digest, the node contacts the registry first, even if it has the image.
     if pinned := [image for image in running if _is_pinned(image)]:
         return RelayPlan(node.id, min(pinned))
     images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
     if not images:
         hint = "Set relay_image to any small image that the node has or can pull."
-        return RelayPlan(node.id, problem="has no image to borrow", hint=hint)
+        return RelayPlan(node.id, problem="has no image for the relay", hint=hint)
     image = min(images, key=lambda image: image not in prefer)
     return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"))
 
@@ -67,19 +75,22 @@ def _is_pinned(image: str) -> bool:
 
 def _problem(node: Node) -> tuple[str, str] | None:
     if node.state != "ready":
-        return "is down", "It is served once it is ready again."
+        return "is down", "dnet-tui connects to it once it is ready again."
     if node.os != "linux":
         return f"runs {node.os.title() or 'an unknown system'}", _USE_SSH
     if node.architecture not in entry.MACHINES:
         return f"has an unsupported CPU ({node.architecture})", _USE_SSH
     if node.availability != "active":
         state = "drained" if node.availability == "drain" else "paused"
-        return f"is {state}", "It takes no new tasks. Make it active, or use SSH."
+        return f"is {state}", "It accepts no new tasks. Make it active, or use SSH."
     return None
 
 
 def task_failure(task: Task, last_output: str) -> RelayFailed | None:
-    """Returns why a task will never connect to the hub; ``None`` if it still may."""
+    """Returns an error if the state of a relay task shows that it will never connect to the manager, else ``None``.
+
+    ``last_output`` is the last line of the task's log.
+    """
     if task.exit_code == specs.NO_ROUTE:
         return RouteFailed()
     if task.is_over and task.exit_code in _EXITS:
@@ -92,7 +103,7 @@ def task_failure(task: Task, last_output: str) -> RelayFailed | None:
         return RelayFailed("has a full disk", "Free some space for Docker there, or use SSH.", detail=task.error)
     if task.is_over:
         detail = f"{task.error or task.message} {last_output}".strip()
-        return RelayFailed("could not run the task", _USE_SSH, detail=detail)
+        return RelayFailed("could not run the relay task", _USE_SSH, detail=detail)
     if task.desired_state != "running":
-        return RelayFailed("lost its task", "It may be down or drained.")
+        return RelayFailed("stopped the relay task", "It may be down or drained.")
     return None

@@ -1,6 +1,7 @@
-"""Decides which nodes may use the relay service, and starts and ends its runs.
+"""Starts and stops dnet-tui's relay service, and decides which nodes may use it.
 
-The modules that do the work are imported on first use, since most sessions never need them.
+The relay service reaches nodes without SSH. The modules that implement it are imported on first use, since most
+sessions never need them.
 """
 
 from __future__ import annotations
@@ -26,30 +27,34 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
-#: Seconds between checks whether the runs of others have ended.
+#: Seconds between checks for relay services that other dnet-tui processes have left behind.
 _SWEEP_INTERVAL = 30.0
-#: Seconds that quitting waits for the removal, or for a sweep. The hub finishes the removal in any case.
+#: Seconds to wait for the cleanup when dnet-tui quits. After that, the relay container on the manager finishes it.
 _LEAVE_TIMEOUT = 5.0
-#: Seconds of silence that a hub on another node tolerates. It ends with that node's link in any case.
+#: Seconds without input after which a relay container on another node exits. It also exits when the connection to that
+#: node ends.
 _NODE_HUB_SILENCE = 600
 
 
 class RelayCluster(LinkListener, Protocol):
-    """The cluster, as the relay service sees it."""
+    """The methods of the cluster object that ``RelayProvider`` needs."""
 
     @property
     def engine(self) -> Engine:
-        """The manager in use."""
+        """The Docker engine of the manager that dnet-tui is connected to."""
 
     def reconnect(self, node_id: str) -> None:
-        """Contacts a node again at once. Requests to it wait for the result."""
+        """Reconnects to a node immediately. Requests to the node wait until that attempt has finished."""
 
     async def reset(self, node_id: str) -> None:
-        """Forgets a node's data, and replaces its link with a new one."""
+        """Discards the data read from a node, and replaces the connection to it with a new one."""
 
 
 class RelayProvider(LinkProvider):
-    """Implements ``SwarmLink``. It provides the links of ``logins``, each able to switch to the relay service."""
+    """Creates connections to nodes that use SSH (``logins``), and can fall back to dnet-tui's relay service.
+
+    It also implements ``SwarmLink``, the interface for starting and stopping the relay service.
+    """
 
     def __init__(
         self, cluster: RelayCluster, logins: Logins, engine_for: Callable[[NodeLink], Engine], policy: RelayPolicy
@@ -60,16 +65,22 @@ class RelayProvider(LinkProvider):
         self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
         self._image_ids: dict[str, str] = {}
-        """For each node, the ID of the pinned image that it last borrowed. The image's tasks may move away."""
+        """For each node, the ID of the digest-pinned image that its relay task last used.
+
+        With the ID, the image can be reused even after the tasks that ran it have left the node.
+        """
         self._started: dict[str, str] = {}
-        """ID → name of the nodes whose start has been recorded."""
+        """Node ID → name, for the nodes on which the relay's start has been written to the log of changes."""
         self._run: RelayRun | None = None
         self._ended_runs: set[str] = set()
         self._sweeping: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[str] | None = None
         self._next_sweep = 0.0
         self._conditions: dict[str, object] = {}
-        """For each node, the facts whose change is a reason to retry at once."""
+        """For each node, its last seen state and availability, and the manager's status.
+
+        If any of these changes, a failed relay connection is retried immediately.
+        """
         self._leaving = False
 
     # -- LinkProvider -----------------------------------------------------------------------------------
@@ -132,12 +143,17 @@ class RelayProvider(LinkProvider):
         if self._ending is None or self._ending.done():
             self._ending = asyncio.create_task(end(), name="relay end")
         if problem := await asyncio.shield(self._ending):
-            raise Unreachable(problem, hint="No task accepts a login any more. The next start removes the rest.")
+            hint = "The relay no longer gives access to any node. Its leftovers are removed the next time it starts."
+            raise Unreachable(problem, hint=hint)
 
     # -- for the cluster --------------------------------------------------------------------------------
 
     def on_changes(self, changes: Changes) -> None:
-        """Retries the nodes whose situation has changed, and looks for leftovers."""
+        """Handles a change in the cluster's state.
+
+        Retries a failed relay connection if the state of its node or of the manager has changed, and removes services
+        that stopped relays have left behind.
+        """
         snapshot = self._cluster.snapshot
         if Kind.NODE in changes.kinds and snapshot.nodes:
             for known in (self._links, self._conditions, self._image_ids):
@@ -158,7 +174,7 @@ class RelayProvider(LinkProvider):
                     self._cluster.feed_retry(id)
 
     async def leave(self) -> None:
-        """Ends the link when the cluster is closed. Never raises ``BackendError``."""
+        """Stops and removes the relay service when dnet-tui closes the cluster. Never raises ``BackendError``."""
         self._leaving = True
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_LEAVE_TIMEOUT):
@@ -181,7 +197,7 @@ class RelayProvider(LinkProvider):
             return image
         if plans[0].problem:
             raise RelayFailed(plans[0].problem, plans[0].hint)
-        hint = "To allow that, end the relay service and start it again."
+        hint = "To allow the pull, end the relay service and start it again."
         raise RelayFailed("would have to pull an image", hint, detail=plans[0].image)
 
     async def connect(
@@ -211,7 +227,11 @@ class RelayProvider(LinkProvider):
         return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")
 
     async def run_for(self, node_id: str) -> tuple[Node, RelayRun]:
-        """Returns the run in which to start a task on a node. Raises ``BackendError``, also without consent."""
+        """Returns the node, and the ``RelayRun`` with which to start a relay task on it.
+
+        Creates a new ``RelayRun`` if none is active. Raises ``BackendError``, for example if the user has not allowed
+        the relay on this node.
+        """
         from backends.ssh import library
 
         await library.load()
@@ -261,7 +281,10 @@ class RelayProvider(LinkProvider):
         return tuple(planning.plan(nodes[id], by_node[id], self._policy.image, prefer) for id in ids if id in nodes)
 
     def _record_start(self, node_ids: Iterable[str]) -> None:
-        """Records the start for these nodes, together with the others that are starting now."""
+        """Writes to the log of changes that the relay service is starting on these nodes.
+
+        Other nodes on which it is starting at the same time are included in the same entry.
+        """
         if self._started.keys() >= set(node_ids):
             return
         nodes, plans = self._cluster.snapshot.nodes, self._consent.plans
@@ -272,9 +295,11 @@ class RelayProvider(LinkProvider):
         self._record("start", new.values())
 
     async def _finish(self, *, wait: bool) -> str:
-        """Ends the run and records that. Returns what could not be removed or confirmed.
+        """Stops the relay service, removes its swarm objects, and writes that to the log of changes.
 
-        Without ``wait``, the overlay is left to the hub: it can be removed only a few seconds after its tasks.
+        Returns an error message if the removal failed or could not be confirmed, else ``""``. The overlay network can
+        be removed only a few seconds after its tasks. Without ``wait``, the relay container on the manager does that
+        later.
         """
         run, names, self._run, self._started = self._run, self._started.values(), None, {}
         if run is None:
@@ -282,7 +307,7 @@ class RelayProvider(LinkProvider):
         from backends.relay import leftovers
 
         self._ended_runs.add(run.id)
-        problem = "The relay service was closed, but the removal of its services was not confirmed."
+        problem = "The relay was stopped, but the removal of its services could not be confirmed."
         try:
             run.disconnect()
             await run.settle()
@@ -292,7 +317,7 @@ class RelayProvider(LinkProvider):
                 await run.wait_for_hubs()
                 left = await leftovers.remove_runs(engine, self._ended_runs)
             stuck = ", ".join(one.name for one in left if wait or one.collection == "services")
-            problem = f"The relay service was closed, but {stuck} could not be removed." if stuck else ""
+            problem = f"The relay was stopped, but {stuck} could not be removed." if stuck else ""
         except BackendError as error:
             problem += f" {error}"
         finally:
@@ -314,7 +339,7 @@ class RelayProvider(LinkProvider):
             ):
                 self._record("sweep", names)
         except BackendError as error:
-            _log.info("leftovers of the relay service were not swept: %s", error)
+            _log.info("leftovers of the relay service were not removed: %s", error)
 
     def _record(
         self, action: Literal["start", "connection", "end", "sweep"], names: Iterable[str], problem: str = ""

@@ -1,4 +1,4 @@
-"""Tries a node's routes in order, without waiting for a stalled one to time out."""
+"""Tries to connect a node's relay task over each network (host, overlay), without waiting for a timeout in between."""
 
 from __future__ import annotations
 
@@ -17,10 +17,11 @@ async def first_route(
     attempt: Callable[[Route, Callable[[], None]], Coroutine[Any, Any, _T]],
     discard: Callable[[_T], None],
 ) -> _T:
-    """Returns the result of the first ``attempt(route, on_stall)`` that succeeds, and cancels or discards the others.
+    """Calls ``attempt(route, on_stall)`` for each of ``routes`` in turn, and returns the first successful result.
 
-    The next route starts when an attempt calls ``on_stall`` or raises ``RouteFailed``. If all that have started fail,
-    the error is that of the last route.
+    The next attempt starts when the current one calls ``on_stall`` or raises ``RouteFailed``, so attempts can overlap.
+    The losing attempts are cancelled, or their results are passed to ``discard``. If all started attempts fail, raises
+    the error of the one that started last.
     """
     tasks: list[asyncio.Task[_T]] = []
     finished: asyncio.Queue[asyncio.Task[_T]] = asyncio.Queue()

@@ -1,4 +1,7 @@
-"""One run of the relay service: a key, the hubs on one manager, and a service for each node. It ends with its main hub."""
+"""Creates the parts of dnet-tui's relay service: an SSH key, relay containers on a manager, and a service per node.
+
+The parts last until the first of those containers (the main hub) stops.
+"""
 
 from __future__ import annotations
 
@@ -24,24 +27,25 @@ from backends.relay.planning import RelayFailed, RouteFailed
 from backends.ssh.config import local_user
 
 _T = TypeVar("_T")
-#: Seconds after which a task that has not reached the hub counts as stalled. An overlay first learns its peers.
+#: Seconds after which a relay task that has not reached the manager counts as stalled. A new overlay network takes
+#: longer, because it must discover its peers first.
 _STALL_SECONDS = {Route.HOST: 0.2, Route.OVERLAY: 3.0}
 #: Seconds that a task may take to start, including a pull, and seconds between checks of its state.
 _START_TIMEOUT, _POLL_INTERVAL = 90.0, 0.3
-#: Seconds for the login at a task that is running, including its attempts to reach the hub.
+#: Timeout in seconds for logging in to a running relay task, including the task's attempts to reach the manager.
 _LOGIN_TIMEOUT = 24.0
 _MAX_STARTING, _SUBNET_CHECKS = 32, 50
 
 
 class StartedService(NamedTuple):
-    """A relay service."""
+    """The ID and name of a temporary swarm service that dnet-tui has created."""
 
     id: str
     name: str
 
 
 class _Rendezvous(NamedTuple):
-    """Where the tasks on one network find their hub."""
+    """A relay container on the manager, and the network and IP address at which relay tasks connect to it."""
 
     hub: Hub
     network: str
@@ -49,19 +53,26 @@ class _Rendezvous(NamedTuple):
 
 
 class RelayRun:
-    """Creates hubs and services on demand. Its methods raise ``BackendError``."""
+    """Manages dnet-tui's relay service from one start until it stops. Its methods raise ``BackendError``.
+
+    It creates the relay containers on the manager (hubs) and each node's temporary service on demand.
+    """
 
     def __init__(self, engine: Engine, manager: SwarmMembership) -> None:
         self.engine, self.manager = engine, manager
         self.id = secrets.token_hex(4)
         self.key = asyncssh.generate_private_key("ecdsa-sha2-nistp256")
-        """The only key that hubs and tasks accept. It never leaves this process."""
+        """The only SSH key that the relay's containers and tasks accept. The private key never leaves this process."""
         self.labels = {RUN_LABEL: self.id, HUB_LABEL: manager.node_id, USER_LABEL: local_user()}
         self._numbers = itertools.count(1)
         self._shared: dict[str, asyncio.Task[Any]] = {}
-        """What the nodes share: hubs, the overlay, each route's ``_Rendezvous``, and each architecture's config."""
+        """The asyncio tasks that create resources shared by all nodes, by resource name.
+
+        The resources are the relay containers, the overlay network, a ``_Rendezvous`` per network, and a swarm config
+        per CPU architecture.
+        """
         self._hubs: list[Hub] = []
-        """The main hub comes first."""
+        """The relay containers on the manager. The first one removes the relay's swarm objects when it exits."""
         self._tasks: set[asyncio.Task[Any]] = set()
         self._starting = {route: asyncio.Semaphore(_MAX_STARTING) for route in Route}
         self._closed = False
@@ -76,15 +87,18 @@ class RelayRun:
     async def connect(
         self, node: Node, image: str, route: Route, on_stall: Callable[[], None]
     ) -> tuple[StartedService, SSHClientConnection, dict[str, str]]:
-        """Starts a task on a node, and logs in to it. The service is removed when the connection ends.
+        """Starts a relay task on a node, and logs in to the task's sshd. Its service is removed when the connection
+        ends.
 
-        Also returns the labels for containers that are started through the task, which removes what is left of them.
-        ``on_stall`` is called if the task runs, but does not reach the hub at once.
+        Returns the service, the SSH connection, and labels. Put the labels on all containers that are created through
+        this connection: when the task exits, it removes those that were never started.
+
+        ``on_stall`` is called if the task is running but cannot reach the manager right away.
         """
         place, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
-        # The caller's name is random, so that a stranger cannot even make us attempt a login.
+        # The task identifies itself with a random token, so that no other client can even trigger a login attempt.
         token, public = secrets.token_hex(16), self.key.export_public_key().decode().strip()
-        owner = f"{self.id}-{secrets.token_hex(4)}"  # an ending task must spare the containers of its successor
+        owner = f"{self.id}-{secrets.token_hex(4)}"  # unique, so that a task never removes its successor's containers
         host_key: asyncio.Future[SSHKey] = asyncio.get_running_loop().create_future()
         async with contextlib.AsyncExitStack() as stack:
             async with (
@@ -105,23 +119,27 @@ class RelayRun:
     async def service(
         self, node: Node, image: str, command: Sequence[str], network: str = "host"
     ) -> AsyncIterator[StartedService]:
-        """Runs a ``specs.command`` once on a node. Its service is removed, in the background, at the end."""
+        """Creates a temporary swarm service that runs ``command`` (from ``specs.command``) once on ``node``.
+
+        The service is removed in the background when the ``with`` block ends.
+        """
         config, name = await self._entry(node), self.new_name()
         spec = specs.service(name, self.labels, node=node, image=image, network=network, config=config, args=command)
         creating = self.spawn(self._create("services", spec))
         try:
             yield StartedService(await asyncio.shield(creating), name)
         except ApiError as error:
-            if "config not found" in error.original:  # somebody has removed it; the next try creates another
+            if "config not found" in error.original:  # someone removed the config; the next try recreates it
                 self._shared.pop(node.architecture, None)
             raise
         finally:
             self.spawn(self._remove(name, creating))
 
     async def output(self, service: StartedService) -> AsyncIterator[str]:
-        """Yields the lines that a service's task prints.
+        """Yields the log lines of a service's task.
 
-        They travel over the swarm's own TLS, and the manager checks that they come from the task's node.
+        They can be trusted: they travel over the swarm's mutual TLS, and the manager checks that they come from the
+        task's node.
         """
         async with self.engine.logs(Key(Kind.SERVICE, service.id), LogOptions(tail=None)) as batches:
             async for batch in batches:
@@ -129,25 +147,25 @@ class RelayRun:
                     yield line.text
 
     def spawn(self, work: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
-        """Runs ``work`` in the background. Its error is dropped, unless somebody awaits it."""
+        """Runs ``work`` as a background task. Its exception is ignored unless the task is awaited."""
         task = asyncio.create_task(work, name=f"relay {self.id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
-        task.add_done_callback(lambda _: task.cancelled() or task.exception())  # its waiters may have left
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())  # mark the exception as retrieved
         return task
 
     def disconnect(self) -> None:
-        """Ends the run: its tasks exit, and the main hub removes everything."""
+        """Stops the relay service. Its tasks exit, and its container on the manager removes its swarm objects."""
         self._closed = True
         for hub in self._hubs:
             hub.close()
 
     async def settle(self) -> None:
-        """Waits, after ``disconnect``, until nothing is being created any more."""
+        """Waits for the background tasks to finish after ``disconnect``, so that no more swarm objects are created."""
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def wait_for_hubs(self) -> None:
-        """Waits, after ``disconnect``, until the hub containers are gone."""
+        """Waits until Docker has removed the relay containers on the manager. Call ``disconnect`` first."""
         for hub in self._hubs:
             with contextlib.suppress(NotFound):
                 path = f"/containers/{hub.container_id}/wait"
@@ -156,7 +174,7 @@ class RelayRun:
     # -- what the nodes share ---------------------------------------------------------------------------
 
     async def _once(self, key: str, create: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
-        """Returns the result of ``create``, which all callers share. It is called again only after a failure."""
+        """Calls ``create`` once per ``key``, and returns the same result to all callers. A failure is not cached."""
         self._raise_if_ended()
         task = self._shared.get(key)
         if task is None or (task.done() and task.exception()):
@@ -199,21 +217,24 @@ class RelayRun:
             raise RouteFailed(str(error)) from error
         endpoints = as_object(nested(inspected, "NetworkSettings", "Networks")).values()
         if not (address := next((one.get("IPAddress") for one in endpoints), "")):
-            raise RouteFailed("the hub has no address on the overlay")
+            raise RouteFailed("the relay container on the manager got no IP address on its overlay network")
         return _Rendezvous(hub, network, address)
 
     async def _wait_for_subnet(self, network: str) -> None:
-        """The engine accepts a network for which it has no subnet. A container on it would wait in vain."""
+        """Waits until the swarm has assigned a subnet to a new overlay network. Raises ``RouteFailed`` on timeout.
+
+        Docker creates the network even if its address pool is exhausted, but a container on it would then never start.
+        """
         for _ in range(_SUBNET_CHECKS):
-            with contextlib.suppress(NotFound):  # Docker 29 does not find it until it has one
+            with contextlib.suppress(NotFound):  # Docker 29 returns 404 until the network has a subnet
                 if nested(await self.engine.inspect(Key(Kind.NETWORK, network)), "IPAM", "Config"):
                     return
             await asyncio.sleep(0.1)
         hint = "Remove an unused overlay network, or use SSH."
-        raise RouteFailed("the swarm's address pool has no free subnet for the overlay", hint)
+        raise RouteFailed("the swarm's address pool has no free subnet for the relay's overlay network", hint)
 
     async def _create(self, collection: str, spec: Json) -> str:
-        await self._main_hub()  # nothing is created that the hub would not remove
+        await self._main_hub()  # start the container that cleans up before creating anything
         created = as_object(await self.engine.call("POST", f"/{collection}/create", body=spec))
         return str(created.get("ID") or created["Id"])
 
@@ -226,7 +247,11 @@ class RelayRun:
         host_key: asyncio.Future[SSHKey],
         on_stall: Callable[[], None],
     ) -> None:
-        """Reads the task's host key, and waits for ``login``."""
+        """Waits until ``login``, the SSH login to a starting relay task, has finished.
+
+        Meanwhile, reads the task's SSH host key from its log into ``host_key``. Raises ``BackendError`` if the task
+        fails or times out.
+        """
         loop, last_line = asyncio.get_running_loop(), ""
 
         async def read_log() -> None:
@@ -256,9 +281,9 @@ class RelayRun:
                     if host_key.done():
                         raise RouteFailed("the login timed out")
                     if state.startswith("new"):
-                        raise RouteFailed("the overlay has no free address")
+                        raise RouteFailed("the relay's overlay network has no free address")
                     hint = "Check that docker service logs works for this node."
-                    raise RelayFailed("did not send its host key", hint, detail=f"its task is {state}")
+                    raise RelayFailed("did not send its host key", hint, detail=f"the relay task is {state}")
         finally:
             reader.cancel()
 
@@ -269,7 +294,7 @@ class RelayRun:
     async def _remove(self, name: str, creating: Awaitable[str]) -> None:
         with contextlib.suppress(BackendError):
             await creating
-        # By name: it may exist although the response to its creation was lost.
+        # Remove the service by name: it may exist even if the response with its ID was lost.
         while not self.has_ended:
             try:
                 with contextlib.suppress(NotFound):
@@ -280,4 +305,4 @@ class RelayRun:
 
     def _raise_if_ended(self) -> None:
         if self.has_ended:
-            raise Disconnected("The relay service's hub container has stopped.")
+            raise Disconnected("dnet-tui's relay container on the manager has stopped.")

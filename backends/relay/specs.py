@@ -1,6 +1,7 @@
-"""The shell scripts that hubs and tasks run, and the specs of their containers, services, configs and networks.
+"""The shell scripts and Docker specs of dnet-tui's relay service: its containers, services, configs and networks.
 
-Both run the node's own bash and sshd, with empty ``/etc``, ``/run`` and ``/var``. No spec holds a secret.
+The relay container on the manager (hub) and the relay tasks run the host's own bash and sshd, with empty ``/etc``,
+``/run`` and ``/var`` directories. No spec contains a secret.
 """
 
 from __future__ import annotations
@@ -17,15 +18,15 @@ from backends.relay import entry
 
 #: Exit codes of the scripts.
 NO_SSHD, NO_ROUTE, NO_DOCKER = 3, 4, 5
-#: Where hubs and tasks find their node's Docker socket.
+#: Path of the node's Docker socket inside relay containers and relay tasks.
 SOCKET = "/run/docker.sock"
-#: Starts the line in a task's log that holds its public host key.
+#: Prefix of the line in a relay task's log that contains its public host key.
 HOST_KEY = "host key: "
-#: The line in a task's log that says that it has not reached the hub yet, and the seconds that it goes on trying.
+#: The line that a relay task logs if it has not reached the manager yet, and the seconds that it then keeps trying.
 STALLED, CONNECT_SECONDS = "stalled", 6
 #: sshd needs these to drop privileges and to end its unprivileged child.
 _CAPABILITIES = ("CAP_SETUID", "CAP_SETGID", "CAP_SYS_CHROOT", "CAP_KILL")
-#: Fits into WireGuard and cloud networks, where Docker's default would lose large packets.
+#: Small enough for WireGuard and cloud networks, which would drop large packets with Docker's default MTU.
 _OVERLAY_MTU = 1280
 
 _ENVIRONMENT = """\
@@ -43,15 +44,16 @@ ssh-keygen -q -t ecdsa -N '' -C '' -f /etc/key || exit
 printf '%s\\n' 'HostKey /etc/key' 'AuthorizedKeysFile /etc/client' 'AuthenticationMethods publickey' \\
   'StrictModes no' 'LoginGraceTime 20' 'PermitTTY no' 'LogLevel ERROR' >/etc/sshd_config
 """
-#: Removes what has the label $label, and sets $left if something stays. It is POSIX sh, on one line.
+#: Shell functions (POSIX sh, on one line) that remove Docker objects with the label $label, and set $left on failure.
 _REMOVE = (
     'remove() { ids=$($docker "$@" -q --filter "label=$label") && '
     '{ [ -z "$ids" ] || $docker "$1" rm $ids; } || left=1; }; '
     "remove_unstarted() { remove container ls --all --filter status=created; remove image ls --all; }"
 )
 _DOCKER = command_line("docker -H", f"unix://{SOCKET}")
-#: Connects to the hub at $2 port $3, sends the name $4, and serves that one connection. It reports a stall after $5
-#: seconds. At the end, it removes the helper container with the label $6 that a killed dnet-tui was just creating.
+#: The relay task's script. It connects to the relay container at address $2, port $3, sends the token $4, and runs sshd
+#: on that connection. It logs ``STALLED`` if it has not connected after $5 seconds. Before it exits, it removes
+#: never-started containers with the label $6, in case dnet-tui was killed while creating one.
 TASK = f"""\
 trap exit TERM
 {_PREPARE}echo "{HOST_KEY}$(</etc/key.pub)"
@@ -66,8 +68,9 @@ docker='{_DOCKER}' label=$6; {_REMOVE}
 sleep .2; remove_unstarted >/dev/null 2>&1
 exit $status
 """
-#: Serves the container's standard streams, until no hub that shares its /dev/shm has had input for $2 seconds. sshd's
-#: own ClientAlive check is late by a factor of two in some versions, and waits for its other connections to be idle.
+#: The relay container's script. It runs sshd on stdin and stdout, until none of the containers that share its /dev/shm
+#: has had input for $2 seconds. sshd's own ClientAlive check is not used: in some versions it takes twice as long as
+#: configured, and it fires only when the forwarded connections are idle too.
 HUB = f"""\
 {_PREPARE}input=/dev/shm/$RANDOM$RANDOM; mkfifo $input || exit
 dd bs=128k of=$input <&0 2>/dev/null &
@@ -83,8 +86,9 @@ watch "$2" >/dev/null &
 tries=30; trap 'tries=1; kill $pid' TERM
 wait $pid
 """
-#: A hub that removes everything with the label $4 when it ends. It first checks that it can: $3 is its own name.
-#: It lets the tasks exit first, since a node waits 2 s longer to remove a task that was still running.
+#: Like ``HUB``, but removes the Docker objects with the label $4 before it exits. At startup, it tests its access to
+#: Docker by inspecting its own container, $3. Before the cleanup, it gives the relay tasks time to exit, since a node
+#: takes 2 s longer to remove a task that is still running.
 MAIN_HUB = f"""\
 docker='{_DOCKER}' label=$4; {_REMOVE}
 $docker container inspect "$3" >/dev/null || exit {NO_DOCKER}
@@ -97,8 +101,9 @@ for ((try = 0; try < tries; try++)); do
   sleep $((try / 8 * 3)).5
 done
 """
-#: Runs on the manager while the main hub is created. If its input ends without a line and no hub runs, it removes
-#: what has the label $1, with the command $2.
+#: Runs on the manager while the first relay container is being created. If its stdin closes without a line (dnet-tui
+#: was killed) and that container is not running, it removes the images and never-started containers with the label $1.
+#: $2 is the docker command.
 GUARD = (
     f'label=$1 docker="$2 -H unix:///var/run/docker.sock"; {_REMOVE}; exec >/dev/null 2>&1; '
     "read -r line || for try in 1 2 3; do sleep 1; "
@@ -107,7 +112,7 @@ GUARD = (
 
 
 def command(script: str, *args: str) -> tuple[str, ...]:
-    """Returns the command that runs one of the scripts."""
+    """Returns the command line that runs ``script`` in bash, with ``args`` as ``$1``, ``$2`` and so on."""
     return ("/bin/bash", "--norc", "--noprofile", "-c", _ENVIRONMENT + script, "dnet-tui relay", *args)
 
 
@@ -120,7 +125,11 @@ def _tmpfs(target: str) -> Json:
 
 
 def _program_directories(node: Node) -> tuple[str, ...]:
-    """A missing source fails the task. Binding ``/`` instead would need a shared root mount, and expose more."""
+    """Returns the node's directories with programs and libraries, which are bind-mounted into a relay task.
+
+    All of them must exist, or the task fails to start. Mounting ``/`` instead would require a root mount with shared
+    propagation, and would expose more of the node.
+    """
     return ("/usr", "/bin", "/sbin", "/lib", *(["/lib64"] if node.architecture == "x86_64" else []))
 
 
@@ -129,7 +138,10 @@ def _own_directories(root: str) -> list[Json]:
 
 
 def hub(network: str, main_hub_id: str = "") -> dict[str, Json]:
-    """Returns the ``HostConfig`` of a hub container. It shares ``/dev/shm`` with the main hub, if that is given."""
+    """Returns the ``HostConfig`` of a relay container (hub).
+
+    If ``main_hub_id`` is given, the new container shares ``/dev/shm`` with that container.
+    """
     return {
         "NetworkMode": network,
         "IpcMode": f"container:{main_hub_id}" if main_hub_id else "shareable",
@@ -142,7 +154,7 @@ def hub(network: str, main_hub_id: str = "") -> dict[str, Json]:
 
 
 def overlay(name: str, labels: Mapping[str, str]) -> Json:
-    """Returns the spec of the network for nodes whose firewall admits only the swarm's ports."""
+    """Returns the spec of the relay's overlay network, which is used if a firewall allows only the swarm ports."""
     return {
         "Name": name,
         "Labels": {**labels},
@@ -154,7 +166,7 @@ def overlay(name: str, labels: Mapping[str, str]) -> Json:
 
 
 def entry_config(name: str, labels: Mapping[str, str], architecture: str) -> Json:
-    """Returns the spec of the config that holds a task's first program."""
+    """Returns the spec of the swarm config that contains the entrypoint executable of a relay task."""
     return {"Name": name, "Labels": {**labels}, "Data": base64.b64encode(entry.executable(architecture)).decode()}
 
 
@@ -168,10 +180,11 @@ def service(
     config: tuple[str, str],
     args: Sequence[str],
 ) -> Json:
-    """Returns the spec of a service that runs ``args`` once, on one node, with the node's own programs.
+    """Returns the spec of a service that runs ``args`` once on ``node``, using programs mounted from that node.
 
-    ``config`` is the ID and name of an ``entry_config``. The image only satisfies the engine: the task leaves it with
-    its first system call, for a directory whose name the image cannot know.
+    ``config`` is the ID and name of the swarm config that contains the entrypoint. Docker requires an image, but
+    nothing in ``image`` is run: the entrypoint immediately calls ``chroot`` into the directory with the mounts. That
+    directory has a random name, so a malicious image cannot plant files in it.
     """
     root = f"/node-{secrets.token_hex(8)}"
     program = f"{root}.entry"

@@ -1,4 +1,4 @@
-"""A node's link that uses SSH if it can, and otherwise the relay service, if the user allows that."""
+"""A connection to a node that uses SSH if possible, and falls back to dnet-tui's relay service if that is allowed."""
 
 from __future__ import annotations
 
@@ -31,31 +31,33 @@ from backends.relay.race import first_route
 if TYPE_CHECKING:
     from backends.relay.link import RelayNodeLink
 
-#: Seconds before a failed start is retried: grows from the first value to the second. Each try creates a service.
+#: Initial and maximum delay in seconds before retrying a relay task that failed. Each attempt creates a service.
 _FIRST_WAIT, _MAX_WAIT = 2.0, 120.0
-#: The first wait if no route has ever worked. Firewalls rarely change, and the doctor may be using the node.
+#: Initial delay if the node has never reached the manager. The likely cause, a firewall, rarely changes, and doctor may
+#: be running its own tasks on the node.
 _FIREWALL_WAIT = 20.0
 
 
 class Relays(Protocol):
-    """The provider, as its links see it."""
+    """The methods of ``RelayProvider`` that ``SwitchingLink`` needs to start a relay task on a node."""
 
     def covers(self, node_id: str) -> bool:
-        """Returns whether the user's consent covers a node."""
+        """Returns whether the user has allowed dnet-tui's relay service on a node."""
 
     async def image_for(self, node_id: str) -> str:
-        """Returns the image to borrow. Raises ``BackendError``."""
+        """Returns the image for the node's relay task. Raises ``BackendError``."""
 
     async def connect(
         self, node_id: str, image: str, route: Route, on_stall: Callable[[], None]
     ) -> tuple[RelayNodeLink, RelayStatus]:
-        """Starts a relay task, like ``RelayRun.connect``. Raises ``BackendError``."""
+        """Starts a relay task on a node and connects to it; see ``RelayRun.connect``. Raises ``BackendError``."""
 
 
 class SwitchingLink(NodeLink):
-    """Passes each call to the link in use. It is also the ``LinkListener`` of its SSH link.
+    """A connection to a node that delegates each call to either SSH or dnet-tui's relay service.
 
-    While the relay service has failed, SSH is tried as well, so that the user can still make that work.
+    After the relay has failed, SSH is tried as well, so that the user can still get SSH working. This object is also
+    the ``LinkListener`` of its SSH connection.
     """
 
     access_status: NodeAccessStatus
@@ -71,10 +73,13 @@ class SwitchingLink(NodeLink):
         self._failure: BackendError | None = None
         self._has_no_route = self._has_connected = False
         self._chosen = False
-        """True while the relay service is wanted whatever SSH's status is."""
+        """True if the relay service should be used regardless of the state of the SSH connection."""
         self._routes = tuple(Route)
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
-        """The earliest time for the next start, which is infinite if only the user retries, and the wait after it."""
+        """The earliest time for the next attempt to start the relay task, and the backoff delay if that one fails.
+
+        The time is infinite if only the user can trigger a retry.
+        """
         self._changed, self._opening = asyncio.Event(), asyncio.Lock()
         self._closed = False
         self._update()
@@ -82,25 +87,28 @@ class SwitchingLink(NodeLink):
     # -- for the provider -------------------------------------------------------------------------------
 
     def choose_swarm(self) -> None:
-        """Uses the relay service from the next ``open`` on, or from the one in progress."""
+        """Makes this connection use the relay service instead of SSH. Also affects an ``open`` call in progress."""
         self._chosen = True
         if not self._is_relayed:
             self._show(RelayStatus())
         self.retry_now()
 
     def retry_now(self) -> None:
-        """Ends the wait after a failed start."""
+        """Cancels the backoff delay after a failed attempt to start the node's relay task."""
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
         self._changed.set()
 
     @property
     def is_waiting(self) -> bool:
-        """True if a failed start will be retried automatically."""
+        """True if the relay is not connected to this node, and an automatic retry is scheduled."""
         return not self._is_relayed and 0 < self._retry_at < math.inf
 
     @property
     def has_no_route(self) -> bool:
-        """True if the last start failed on every route, also during a retry."""
+        """True if the node's last relay task could reach the manager over neither the host nor the overlay network.
+
+        It stays true while a retry is in progress.
+        """
         return self._has_no_route
 
     # -- LinkListener -----------------------------------------------------------------------------------
@@ -120,7 +128,7 @@ class SwitchingLink(NodeLink):
     # -- NodeLink ---------------------------------------------------------------------------------------
 
     async def open(self) -> None:
-        async with self._opening:  # a change whose response was lost reconnects too
+        async with self._opening:  # a request that lost its response may be reconnecting at the same time
             await self._open()
         if self._closed:
             await self.close()
@@ -190,7 +198,7 @@ class SwitchingLink(NodeLink):
                 return
 
     def _seconds_until_start(self) -> float | None:
-        """Returns when the relay service is due to start; ``None`` if it is not wanted."""
+        """Returns the seconds until the node's relay task should be started; ``None`` if no start is planned."""
         ssh = self._ssh.access_status
         is_needed = self._chosen or (ssh is not None and ssh.obstacle is not None)
         if not is_needed or not self._relays.covers(self._node_id) or self._retry_at == math.inf:
@@ -202,7 +210,7 @@ class SwitchingLink(NodeLink):
             if self._failure is None:
                 self._show(RelayStatus())
             image = await self._relays.image_for(self._node_id)
-            if self._failure is None:  # a mere retry must not withdraw a prompt that the user is answering
+            if self._failure is None:  # a retry must not close an SSH prompt that the user is answering
                 await self._close_ssh()
             await self._try_routes(image)
             await self._close_ssh()
@@ -211,7 +219,7 @@ class SwitchingLink(NodeLink):
             if isinstance(error, RouteFailed) and not self._has_connected:
                 self._wait = max(self._wait, _FIREWALL_WAIT)
             self._back_off(for_good=known is not None and known.lasting)
-            self._show(RelayStatus("failed", reason=known.reason if known else "got no link"), error)
+            self._show(RelayStatus("failed", reason=known.reason if known else "could not be reached"), error)
             raise
 
     async def _try_routes(self, image: str) -> None:
@@ -223,7 +231,7 @@ class SwitchingLink(NodeLink):
         self._relay = relay
         self._routes = tuple(sorted(Route, key=lambda route: route is not status.route))
         self._chosen = self._has_connected = True
-        # A link that breaks at once must not create services without a pause.
+        # If the connection breaks immediately, wait before retrying, so that services are not created in a tight loop.
         self._retry_at, self._wait = asyncio.get_running_loop().time() + _FIRST_WAIT, _FIRST_WAIT
         self._show(status)
 

@@ -1,4 +1,4 @@
-"""Logs in to an sshd at the other end of a byte stream: a container's standard streams, or a channel of a hub."""
+"""Logs in to an sshd over an arbitrary byte stream, such as a container's stdin and stdout, or an SSH channel."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _LOGIN_TIMEOUT = 20.0
 
 
 class _Tunnel(asyncio.Transport):
-    """What asyncssh needs of a ``tunnel``, and of the transport that it opens. SSH's windows limit the buffer."""
+    """Lets asyncssh connect over ``read`` and ``write`` functions. It acts as both its ``tunnel`` and its transport.
+
+    The send buffer needs no limit of its own, because SSH's channel windows limit it.
+    """
 
     def __init__(
         self, read: Callable[[], Awaitable[bytes]], write: Callable[[bytes], Awaitable[None]], close: Callable[[], None]
@@ -69,10 +72,13 @@ async def log_in(
     host_key: SSHKey | None,
     remote: bool = False,
 ) -> SSHClientConnection:
-    """Logs in as root with ``key``. Raises ``ConnectionError``. ``close`` is called once or more when the stream ends.
+    """Logs in as root with ``key`` to the sshd behind ``read`` and ``write``. Raises ``ConnectionError``.
 
-    ``host_key`` is ``None`` only for a stream that the engine vouches for. None of the user's SSH settings are used.
-    Over a ``remote`` connection to the hub, a keepalive may wait a long time behind another node's download.
+    ``close`` is called at least once when the stream ends. The user's SSH config is not used.
+
+    Pass ``host_key=None``, which skips host key verification, only for a container's streams that come directly from
+    the Docker API. Set ``remote`` if the manager is another machine. Keepalives then get a longer timeout, because they
+    may be queued behind a download from another node.
     """
     tunnel: Any = _Tunnel(read, write, close)
     try:
@@ -96,6 +102,6 @@ async def log_in(
         )
     except BaseException as error:
         tunnel.abort()
-        if isinstance(error, Exception):  # a stranger's bytes may cause any error
+        if isinstance(error, Exception):  # data from an untrusted peer may cause any exception
             raise ConnectionError(str(error)) from error
         raise

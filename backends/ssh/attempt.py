@@ -25,10 +25,10 @@ from backends.ssh.offers import InputRequired
 #: Timeouts in seconds for the TCP connection, the server's greeting and the login.
 CONNECT_TIMEOUT, GREETING_TIMEOUT, LOGIN_TIMEOUT = 5.0, 8.0, 30.0
 #: TCP timeout in seconds for a machine that was reachable a moment ago. A lost SYN is retransmitted after 1 s and 3 s,
-#: so a new attempt detects a restored link sooner.
+#: so starting a new attempt detects a restored network sooner than waiting does.
 QUICK_TIMEOUT = 2.5
 #: SSH keepalive as (interval in seconds, maximum missed). The kernel detects a broken link; this detects a frozen sshd.
-#: Behind a jump host, the kernel only sees the jump host.
+#: Behind a jump host, the kernel only sees the connection to the jump host, so SSH keepalives are sent more often.
 _KEEPALIVE, _KEEPALIVE_INDIRECT = (30, 2), (3, 2)
 #: Ciphers in order of preference, those with hardware support first: asyncssh does AES-GCM about twice as fast as
 #: ChaCha20.

@@ -20,7 +20,8 @@ from backends.access import names
 SYSTEM = Path("/etc/ssh/ssh_config")
 #: Depth to which ssh follows ``Include`` (``READCONF_MAX_DEPTH`` of readconf.c).
 _MAX_INCLUDE_DEPTH = 16
-#: Options that may distinguish hosts in other ways, and the value with which they do not.
+#: Options that can give hosts different settings even if they match the same ``Host`` lines, each with its only safe
+#: value.
 _UNCONDITIONAL = {"match": "all", "canonicalizehostname": "no"}
 _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 
@@ -35,11 +36,13 @@ class HostBlocks:
         """Reads the SSH config files. If ``file`` is given, only that file is read, as with ``ssh -F``."""
         self._pattern_lists: list[tuple[str, ...]] = []
         self._user_patterns: list[tuple[str, ...]] = []
-        """The patterns of the blocks that set ``User``."""
+        """The host patterns of each SSH config block that sets ``User``."""
         self._reliable = True
         self._hostnames: set[str] = set()
-        """All ``HostName`` values in the SSH config. Hosts with these names never share cached settings with other
-        hosts, because ``ssh -G`` does not reveal that an alias points to them.
+        """All ``HostName`` values in the SSH config. These hosts are always looked up individually.
+
+        Otherwise, given ``Host *`` with ``HostName db1``, the ``ssh -G`` output for ``db1`` would look as if no
+        ``HostName`` applied, and would wrongly be reused for other hosts.
         """
         user = home / ".ssh"
         files = [(file, user)] if file is not None else [(user / "config", user), (SYSTEM, SYSTEM.parent)]
@@ -56,7 +59,10 @@ class HostBlocks:
         return tuple(matches_patterns(patterns, host) for patterns in self._pattern_lists)
 
     def sets_user(self, host: str) -> bool:
-        """Returns whether a ``User`` line applies to ``host``. One in a ``Match`` block is assumed to."""
+        """Returns whether a ``User`` line in the SSH config applies to ``host``.
+
+        A ``User`` line inside a ``Match`` block is assumed to apply to every host.
+        """
         return any(matches_patterns(patterns, host) for patterns in self._user_patterns)
 
     def hosts(self) -> tuple[str, ...]:

@@ -27,7 +27,7 @@ PACKET = 8 * 1024
 CHANNEL_TIMEOUT = 15.0
 #: Bytes buffered for a channel's reader before the channel is paused.
 _HIGH_WATER = 512 * 1024
-#: Bytes that a channel may send without waiting for other channels' uploads, which is enough for keys and requests.
+#: Bytes that a channel may send without waiting for other channels' uploads, enough for keystrokes and API requests.
 _MAX_UNPACED = 4096
 
 
@@ -68,7 +68,7 @@ class ChannelSession:
 
 
 class BufferedChannel(ChannelSession):
-    """Makes an SSH channel readable and writable by tasks, with back pressure in both directions."""
+    """Wraps an SSH channel in async ``read`` and ``write`` methods, with back pressure in both directions."""
 
     _pacer: Pacer
 
@@ -79,7 +79,11 @@ class BufferedChannel(ChannelSession):
         self._at_eof = self._stopped = self._paused = False
         self._arrived, self._may_write, self._writing = asyncio.Event(), asyncio.Event(), asyncio.Lock()
         self._position = self._unpaced = 0
-        """The position that the connection's ``Pacer`` must pass before the next write, and the bytes sent after it."""
+        """Flow control state, which keeps an upload from filling the buffers of the SSH connection.
+
+        The next write waits until the server has acknowledged enough of the connection's data up to the byte offset
+        ``_position``. ``_unpaced`` counts the bytes that this channel has sent since that offset.
+        """
 
     async def read(self) -> bytes:
         """Returns all output that has arrived, waiting if there is none; ``b""`` at the end."""
@@ -106,7 +110,7 @@ class BufferedChannel(ChannelSession):
                     start += self._send(self._channel, data[start : start + self._pacer.piece_size])
                     if start == len(data):
                         return
-                    turn = asyncio.sleep(0)  # the request for confirmation must follow its piece
+                    turn = asyncio.sleep(0)  # let the pacer send its keepalive right after this chunk
                 try:
                     await turn
                 except asyncio.CancelledError:
@@ -135,7 +139,7 @@ class BufferedChannel(ChannelSession):
         self._arrived.set()
 
     def _stop(self) -> None:
-        """Ends reading and writing. Output that has arrived can still be read."""
+        """Stops receiving and sending on the channel. Data that was already received can still be read."""
         self._end_reading()
         self._stopped = True
         self._may_write.set()
@@ -153,7 +157,7 @@ class BufferedChannel(ChannelSession):
         if self._channel is not None:
             self._pacer.on_received(len(data))
             self._channel._init_recv_window = self._pacer.receive_window
-            # Resuming refills the whole window, so what asyncssh has kept must be taken over first.
+            # Resuming reopens the whole receive window, so pause only after asyncssh's own buffer has been drained.
             if self._buffered_bytes >= _HIGH_WATER and not self._channel._recv_buf:
                 self._channel.pause_reading()
 
@@ -170,12 +174,15 @@ class BufferedChannel(ChannelSession):
 
 
 class TcpChannel(BufferedChannel, TcpPipe):
-    """A TCP connection that the server makes for us."""
+    """A TCP connection that is forwarded through the SSH server, as with ``ssh -L``."""
 
     _is_cut_off = False
 
     async def read(self) -> bytes:
-        """Raises ``ConnectionAbortedError`` if the SSH connection ended before the data did."""
+        """Returns the received data, or ``b""`` at end of file.
+
+        Raises ``ConnectionAbortedError`` if the SSH connection was lost before end of file.
+        """
         if not (data := await super().read()) and self._is_cut_off:
             raise ConnectionAbortedError("the SSH channel was lost")
         return data

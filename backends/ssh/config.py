@@ -105,7 +105,10 @@ class SshConfig:
         return self._cache[key]
 
     def sets_user(self, host: str) -> bool:
-        """Returns whether the SSH config names a user for ``host``; ``ssh -G`` prints one in any case."""
+        """Returns whether the SSH config sets ``User`` for ``host``.
+
+        ``ssh -G`` cannot tell us this, because it prints the local user name by default.
+        """
         return self._host_blocks().sets_user(host)
 
     def _host_blocks(self) -> HostBlocks:

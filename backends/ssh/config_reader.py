@@ -13,7 +13,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
-#: Options that we use, and that asyncssh skips or turns into something else.
+#: Options whose raw values we need, but that asyncssh ignores or converts.
 _AS_WRITTEN = ("addressfamily", "batchmode", "hashknownhosts", "identityagent", "revokedhostkeys")
 _DEFAULT_KEYS = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
 Values = dict[str, tuple[str, ...]]

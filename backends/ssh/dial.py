@@ -19,8 +19,9 @@ _MAX_LOOKUPS = 16
 #: Seconds before the next address is tried while the previous one has not responded (RFC 8305, section 5).
 _STAGGER = 0.25
 
-#: Seconds until a broken link is detected. Kernel probes are free, whereas SSH keepalives on 300 connections would keep
-#: a core busy. ``TCP_USER_TIMEOUT`` covers data in flight, the probes an idle connection (tcp(7)).
+#: Seconds until a dead connection is detected. TCP keepalives cost almost no CPU, whereas SSH keepalives on 300
+#: connections would keep a core busy. TCP keepalives cover an idle connection, and ``TCP_USER_TIMEOUT`` covers one with
+#: unacknowledged data (tcp(7)).
 DEAD_LINK_TIMEOUT = 9.0
 _PROBES = (
     ("TCP_KEEPIDLE", 3),
@@ -128,10 +129,10 @@ def has_user_timeout() -> bool:
 
 
 def seconds_since_received(connection: socket.socket) -> float:
-    """Returns the seconds since any packet arrived on ``connection``, or 0 if the OS cannot tell.
+    """Returns the seconds since any packet arrived on ``connection``, or 0 if the OS does not report it.
 
-    Keepalives are answered every 3 s, so a long silence means a dead connection. The kernel can take twice as long to
-    notice.
+    The peer acknowledges a TCP keepalive every 3 s, so a long silence means that the connection is dead. The kernel's
+    own detection can take twice as long.
     """
     return min(_tcp_info(connection, _LAST_RECEIVED)) / 1000.0
 

@@ -22,8 +22,8 @@ from backends.ssh.streams import ChannelStream, open_stream
 _PING = b"GET /_ping HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
 _TIMEOUT = 15.0
 #: Portable shell script that prints the user, the docker CLI's endpoint and the socket's owner. The docker CLI is slow
-#: to start, so it runs only if an endpoint may be configured; ``?`` means that it failed, and its own error is the best
-#: explanation.
+#: to start, so it runs only if an endpoint may be configured; the endpoint is ``?`` if the CLI failed. ``dial-stdio``
+#: then reports the CLI's own error.
 _FACTS = (
     'id -un; id -Gn; echo "$DOCKER_HOST"; '
     'if [ -n "$DOCKER_HOST$DOCKER_CONTEXT$DOCKER_TLS$DOCKER_TLS_VERIFY" ] || '
@@ -77,7 +77,7 @@ class EngineAccessFinder:
         self._started = 0.0
         self.steps: list[LoginStep] = []
         self.stream: ChannelStream | None = None
-        """The stream that showed that the socket is forwarded, if it is. The caller must close it."""
+        """The stream that was opened to test socket forwarding, if the test succeeded. The caller must close it."""
 
     async def find(self) -> EngineAccess:
         """Returns the first working method of accessing the engine: socket forwarding or ``dial-stdio``.
@@ -117,7 +117,7 @@ class EngineAccessFinder:
         try:
             self.stream = await open_stream(self._link, StreamUse.SHORT, socket=path)
         except asyncssh.ChannelOpenError:
-            self._record_step("forward", False, f"the server refused to open {path}, without a reason")
+            self._record_step("forward", False, f"the server refused to open {path} and gave no reason")
             return False
         self._record_step("forward", True, path)
         return True
@@ -167,7 +167,7 @@ class EngineAccessFinder:
             )
         if "command not found" in reason or "not found" in reason:
             return Unreachable(
-                f"The login at {where} works, but sshd does not forward the socket and docker is not found: {reason}.",
+                f"The login to {where} works, but sshd does not forward the socket and docker is not found: {reason}.",
                 hint=(
                     "Enable AllowStreamLocalForwarding and AllowTcpForwarding in its sshd_config, "
                     "or add docker to the PATH of non-interactive logins."
@@ -175,7 +175,7 @@ class EngineAccessFinder:
                 original=original,
             )
         return Unreachable(
-            f"The login at {where} works, but no engine responds there: {reason}.",
+            f"The login to {where} works, but no engine responds there: {reason}.",
             hint="Is Docker running there? systemctl status docker",
             original=original,
         )

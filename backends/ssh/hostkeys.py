@@ -1,6 +1,7 @@
 """Verifies SSH host keys against OpenSSH's known_hosts files, and saves new keys there.
 
-asyncssh's matching is not used, because errors must name the file and line, and one bad line must not spoil the file.
+asyncssh's own known_hosts support is not used, because error messages must name the file and line, and one invalid line
+must not make the whole file unusable.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _KRL = b"SSHKRL\n\0"
 _BOMS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 _MAX_KNOWN_AS = 5
 _UNREADABLE_HINT = (
-    "Make that file readable, or name another one: UserKnownHostsFile and GlobalKnownHostsFile in ssh_config(5)."
+    "Make that file readable, or choose another: see UserKnownHostsFile and GlobalKnownHostsFile in ssh_config(5)."
 )
 
 
@@ -54,9 +55,10 @@ class HostKeyEntry:
 
 @dataclass(frozen=True, slots=True)
 class Trust:
-    """What the known_hosts files say about one host.
+    """The trusted keys, certificate authorities and revoked keys that the known_hosts files list for one host.
 
-    ``own`` holds the lines that match its port as well as its name. Only these can cause a "host key changed" error.
+    ``own`` holds the entries that match both the host's name and its port. Only these can cause a "host key changed"
+    error.
     """
 
     keys: tuple[SSHKey, ...]
@@ -253,7 +255,7 @@ def remember(target: SshTarget, key: str) -> str:
     """
     name = target.key_name
     if not target.known_hosts:
-        raise Unreachable("Cannot save the key: the SSH config names no user known_hosts file.")
+        raise Unreachable("Cannot save the key: the SSH config sets no UserKnownHostsFile.")
     path = target.known_hosts[0]
     fields = key.split()
     if len(fields) < 2 or any(c.isspace() or c in ",*?!|#@" for c in name):
@@ -352,7 +354,7 @@ def _revoked(target: SshTarget) -> Iterator[SSHKey]:
         except OSError as error:
             raise HostKeyRefused(
                 f"The list of revoked host keys {path} cannot be read: {error.strerror}.",
-                hint="As long as RevokedHostKeys names an unreadable file, no host is trusted.",
+                hint="No host is trusted until the file in RevokedHostKeys can be read.",
                 original=str(error),
             ) from error
         if data.startswith(_KRL):

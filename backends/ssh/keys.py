@@ -107,7 +107,7 @@ class KeyRing:
     async def _identity(self, path: str) -> Identity | None:
         try:
             status = os.stat(path)
-            stamp = (status.st_ctime_ns, status.st_size)  # changes with the mode too
+            stamp = (status.st_ctime_ns, status.st_size)  # unlike mtime, ctime also changes on chmod
         except (FileNotFoundError, NotADirectoryError):
             return None
         except OSError:

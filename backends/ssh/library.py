@@ -13,8 +13,8 @@ from typing import Any
 async def load() -> None:
     """Imports asyncssh on a thread, so that the UI stays responsive.
 
-    After that, ``import asyncssh`` inside a function is instant. Only ``attempt``, ``login`` and ``offers`` import it
-    at module level, so they must not be imported earlier themselves.
+    After that, ``import asyncssh`` inside a function is instant. The modules ``attempt``, ``login`` and ``offers``
+    import asyncssh at module level, so do not import them before this has finished.
     """
     if not _import_future().done():
         await asyncio.shield(asyncio.wrap_future(_import_future()))
@@ -32,7 +32,7 @@ def _import_future() -> Future[None]:
 
 
 def _import_and_patch() -> None:
-    """Imports asyncssh. The patches only save CPU time, so a version that they do not fit is used as it is."""
+    """Imports and patches asyncssh. The patches only save CPU time, so they are skipped if they fail to apply."""
     importlib.import_module("asyncssh")
     try:
         _patch()

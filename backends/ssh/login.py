@@ -66,7 +66,7 @@ class Login(SSHClient):
         self.record = LoginRecord()
         self._offers = KeyOffers(target, keyring, self.record)
         self.offered: dict[str, None] = {}
-        """Login methods that the server accepts, as far as known."""
+        """The authentication methods that the server has offered so far."""
 
     # -- called by asyncssh -----------------------------------------------------------------------------
 

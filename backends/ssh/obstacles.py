@@ -1,6 +1,7 @@
-"""Decides what keeps SSH from reaching an engine, and which step fixes it.
+"""Diagnoses why a node's Docker engine cannot be reached over SSH, and tells the user how to fix it.
 
-An obstacle names no host, so that nodes with the same obstacle can be listed together. Error hints use the same fixes.
+The result (``SshObstacle``) contains no host name, so that nodes with the same problem can be listed together. The
+hints of error messages use the same instructions.
 """
 
 from __future__ import annotations
@@ -30,13 +31,13 @@ if TYPE_CHECKING:
     from backends.ssh.offers import LoginRecord
 
 _MAX_REASON = 28
-_SETTINGS = "M in the Nodes view, or ~/.ssh/config"
+_SETTINGS = "press M in the Nodes view, or edit ~/.ssh/config"
 
 UNKNOWN_HOST_KEY = SshObstacle(SshStep.HOST_KEY, "unknown host key", "Compare the fingerprint, and accept the key.")
 TOO_MANY_KEYS = SshObstacle(
     SshStep.LOGIN,
     "too many keys offered",
-    "To offer only the right key, set it in the SSH settings (M in the Nodes view), "
+    "To offer only the right key, set it in the SSH settings (press M in the Nodes view), "
     "or use IdentityFile with IdentitiesOnly in ~/.ssh/config.",
 )
 _NO_SERVER = SshObstacle(
@@ -51,7 +52,7 @@ class NoServer(Unreachable):
 
 
 class LoginRefused(AuthRefused):
-    """A failed login, with its ``obstacle``."""
+    """Raised if an SSH login fails. ``obstacle`` holds the cause and how to fix it."""
 
     def __init__(self, message: str, obstacle: SshObstacle, *, hint: str, original: str) -> None:
         super().__init__(message, hint=hint, original=original)
@@ -59,7 +60,10 @@ class LoginRefused(AuthRefused):
 
 
 class EngineRefused(PermissionRefused):
-    """The login works, but its user may not use the engine, for the reason in ``obstacle``."""
+    """Raised if the SSH login works, but the user has no permission to use Docker on the host.
+
+    ``obstacle`` holds the cause and how to fix it.
+    """
 
     def __init__(self, message: str, obstacle: SshObstacle, *, hint: str, original: str) -> None:
         super().__init__(message, hint=hint, original=original)
@@ -68,17 +72,17 @@ class EngineRefused(PermissionRefused):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Environment:
-    """How dnet-tui was started, as far as that decides where the user's keys are."""
+    """The circumstances of dnet-tui's start that affect access to the user's SSH keys: SSH, tmux, sudo, a container."""
 
     over_ssh: bool = False
     tmux: bool = False
     has_agent: bool = False
     """True if ``SSH_AUTH_SOCK`` is set."""
     sudo_user: str = ""
-    """The user who became root with sudo."""
+    """The user who ran sudo, if dnet-tui was started as root that way; otherwise empty."""
     container: bool = False
     mount_hint: str = ""
-    """How to mount ``~/.ssh``, if dnet-tui's container lacks it."""
+    """Instructions for mounting ``~/.ssh``, if dnet-tui runs in a container without that directory."""
 
     @classmethod
     def current(cls) -> Environment:
@@ -95,7 +99,7 @@ class Environment:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class LoginPrompt:
-    """A prompt at which a login has stopped, with the keys that it tried and the methods that the server offered."""
+    """A prompt that an SSH login is waiting on, plus the keys tried so far and the server's authentication methods."""
 
     kind: QuestionKind
     target: SshTarget
@@ -106,14 +110,18 @@ class LoginPrompt:
 def without_keys(
     target: SshTarget, record: LoginRecord, environment: Environment, offered: Collection[str] = ()
 ) -> SshObstacle | None:
-    """Returns the obstacle if ``record`` shows that the user has no key to offer, else ``None``."""
+    """Returns the "no SSH key or agent" problem with its fix if ``record`` shows no SSH keys at all, else ``None``."""
     if record.tried or record.locked:
         return None
     return SshObstacle(SshStep.KEY, "no SSH key or agent", _key_fix(target, record, environment, offered))
 
 
 def at_prompt(prompt: LoginPrompt, keyless: SshObstacle | None, environment: Environment) -> SshObstacle | None:
-    """Returns the obstacle while a prompt is pending. ``keyless`` is the result of ``without_keys``."""
+    """Returns the problem to report while an SSH login waits for the user at ``prompt``.
+
+    Returns ``None`` for a passphrase prompt. ``keyless`` is the "no SSH key or agent" problem, if the user has no keys;
+    it is reported in preference to an unknown host key.
+    """
     if prompt.kind is QuestionKind.PASSPHRASE:
         return None
     if prompt.record is None:
@@ -122,7 +130,7 @@ def at_prompt(prompt: LoginPrompt, keyless: SshObstacle | None, environment: Env
 
 
 def of_login(target: SshTarget, record: LoginRecord, environment: Environment, offered: Collection[str]) -> SshObstacle:
-    """Returns the obstacle after the server has refused a login."""
+    """Returns the cause of a rejected SSH login and how to fix it, judging by the credentials that were tried."""
     if record.locked:
         fixes = (
             f"No passphrase was entered for {key}; "
@@ -137,15 +145,18 @@ def of_login(target: SshTarget, record: LoginRecord, environment: Environment, o
     reason = f"login as {target.user} rejected"
     fix = _key_fix(target, record, environment, offered)
     if record.used in ("password", "keyboard-interactive"):
-        fix = f"Try again with the right password or code, or set another user than {target.user} ({_SETTINGS})."
+        fix = f"Try again with the right password or code, or set a user other than {target.user} ({_SETTINGS})."
     return SshObstacle(SshStep.LOGIN, reason if len(reason) <= _MAX_REASON else "login rejected", fix)
 
 
 def of_socket(user: str, sudo_error: str) -> SshObstacle:
-    """Returns the obstacle if ``user`` may not use the socket. ``sudo_error`` is empty if sudo was not tried."""
+    """Returns the cause and fix to report when ``user`` has no permission to use a node's Docker socket.
+
+    ``sudo_error`` is the error message from sudo, or empty if sudo was not tried.
+    """
     if not sudo_error:
         reason = "no access to Docker's socket"
-        sudo = f"If {user} has passwordless sudo, set ssh_sudo = true, or turn on sudo with M in the Nodes view."
+        sudo = f"If {user} has passwordless sudo, set ssh_sudo = true, or press M in the Nodes view and turn on sudo."
     elif "password is required" in sudo_error or "authentication is required" in sudo_error:
         reason, sudo = "sudo needs a password", "dnet-tui cannot enter a password for sudo."
     else:
@@ -155,7 +166,11 @@ def of_socket(user: str, sudo_error: str) -> SshObstacle:
 
 
 def of_error(error: BackendError, keyless: SshObstacle | None, *, logged_in: bool) -> SshObstacle:
-    """Returns the obstacle after a failed attempt. ``keyless`` is the result of ``without_keys``."""
+    """Returns the cause and fix to report after an attempt to reach a node's engine over SSH failed with ``error``.
+
+    ``keyless`` is the "no SSH key or agent" problem, if the user has no keys; it is reported in preference to an
+    unknown host key.
+    """
     if isinstance(error, (LoginRefused, EngineRefused)):
         return error.obstacle
     if isinstance(error, HostKeyUnknown):
@@ -183,7 +198,7 @@ def _password(
 
 
 def _key_fix(target: SshTarget, record: LoginRecord, environment: Environment, offered: Collection[str]) -> str:
-    """Returns how to get a key that the server accepts."""
+    """Returns instructions for setting up an SSH key that the server accepts."""
     if "publickey" not in target.methods:
         return "Allow keys in ~/.ssh/config: see PubkeyAuthentication and PreferredAuthentications."
     if record.ignored:
@@ -200,12 +215,15 @@ def _key_fix(target: SshTarget, record: LoginRecord, environment: Environment, o
         install = f"install your key: {command_line('ssh-copy-id', *options, f'{target.user}@NODE')}"
     if not record.tried:
         return agent or f"Set the path of your key ({_SETTINGS}), or create one with ssh-keygen and {install}"
-    settings = f"another key, or another user than {target.user} ({_SETTINGS})"
+    settings = f"another key, or a user other than {target.user} ({_SETTINGS})"
     return f"{agent} Or set {settings}." if agent else f"Set {settings}, or {install}"
 
 
 def _agent_fix(target: SshTarget, record: LoginRecord, environment: Environment) -> str:
-    """Returns how to make the keys of the user's agent available; empty if they are, or if no agent is likely."""
+    """Returns instructions for making the keys in the user's SSH agent available to dnet-tui.
+
+    Returns ``""`` if nothing needs fixing, or if the user probably has no agent.
+    """
     if record.agent_keys:
         return environment.mount_hint
     if record.agent_keys == 0:
@@ -219,8 +237,8 @@ def _agent_fix(target: SshTarget, record: LoginRecord, environment: Environment)
         fix = f"{forward}, and start dnet-tui with its wrapper script, or add {options} to docker run."
         return f"{environment.mount_hint} {fix}".lstrip()
     if environment.sudo_user and not target.agent:
-        user = f" Set the user to {environment.sudo_user} with M in the Nodes view." if target.user == "root" else ""
-        return f"sudo drops your SSH agent. {forward}, and run sudo --preserve-env=SSH_AUTH_SOCK dnet-tui.{user}"
+        user = f" Press M in the Nodes view to set the user {environment.sudo_user}." if target.user == "root" else ""
+        return f"sudo hides your SSH agent. {forward}, and run sudo --preserve-env=SSH_AUTH_SOCK dnet-tui.{user}"
     dead = "Your SSH agent does not respond. " if target.agent else ""
     if environment.over_ssh and environment.tmux:
         update = 'eval "$(tmux showenv -s SSH_AUTH_SOCK)"'

@@ -18,7 +18,7 @@ from backends.access.questions import QuestionKind
 from backends.access.target import SshTarget
 from backends.ssh.keys import Identity, KeyRing
 
-#: Seconds in which an agent must list its keys.
+#: Timeout in seconds for listing the keys in an SSH agent.
 _AGENT_TIMEOUT = 5.0
 
 
@@ -43,13 +43,15 @@ class LoginRecord:
     tried: list[str] = field(default_factory=list)
     """All credentials that were offered."""
     withheld: list[str] = field(default_factory=list)
-    """Why methods that might have worked were unavailable: a declined password, an unresponsive agent, a key file that
-    is unreadable or too permissive.
+    """Messages that explain why a credential could not be tried.
+
+    For example: the user declined the password prompt, the agent did not respond, or a key file is unreadable or has
+    unsafe permissions.
     """
     locked: list[str] = field(default_factory=list)
     """Paths of keys whose passphrase was not given."""
     ignored: list[str] = field(default_factory=list)
-    """The part of ``withheld`` that is about key files."""
+    """Messages about key files that were skipped. They are also included in ``withheld``."""
     agent_keys: int | None = None
     """Number of keys in the agent; ``None`` if no agent responded."""
     unanswered: bool = False
@@ -57,10 +59,9 @@ class LoginRecord:
 
 
 class _DeferredKeyPair(SSHKeyPair):
-    """Offers ``public`` without its private key. ``sign`` takes the data and a signature algorithm.
+    """An SSH key pair whose private key is not needed until the server has accepted the public key.
 
-    asyncssh awaits ``sign_async`` only if the server accepts the key. So the user is not asked for a rejected key's
-    passphrase.
+    Only then does asyncssh call ``sign(data, algorithm)``, so the user is never asked for a rejected key's passphrase.
     """
 
     _key_type = "local"

@@ -1,9 +1,10 @@
-"""Keeps transfers from filling the buffers of a slow SSH connection.
+"""Keeps large transfers from filling the buffers of a slow SSH connection.
 
-All channels share one queue in each direction, and their windows allow megabytes. At 1 Mbit/s, keys, pings and
-keepalives would wait behind 2 MiB for 16 s, and a working connection would count as dead. So a channel may queue only
-what the connection carries in about half a second. A keepalive request measures the delay, and its response confirms
-all data that was sent before it.
+All channels share one queue in each direction, and SSH windows allow megabytes in flight. At 1 Mbit/s, keystrokes,
+pings and keepalives would wait 16 s behind 2 MiB of data, and a working connection would appear dead. So a channel may
+queue only as much data as the connection transfers in about half a second.
+
+The delay is measured with keepalive requests. Each response also acknowledges all data sent before the request.
 """
 
 from __future__ import annotations
@@ -16,18 +17,21 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection
 
-#: Seconds of data that may be queued, on top of the round trip.
+#: Maximum queueing delay in seconds, in addition to the round-trip time.
 _MAX_DELAY = 0.5
-#: The smallest, first and largest window in bytes. 4 MiB allows 130 MB/s at a 30 ms round trip.
+#: Minimum, initial and maximum window size in bytes. 4 MiB allows 130 MB/s at a 30 ms round trip.
 _MIN_WINDOW, _FIRST_WINDOW, _MAX_WINDOW = 16 << 10, 64 << 10, 4 << 20
 
 
 def next_window(window: int, used: int, headroom: float, opposite: int = 0) -> int:
-    """Returns the window of one direction, after a round trip in which ``used`` bytes were under way.
+    """Returns the new window size, the number of bytes that may be in flight in one direction of an SSH connection.
 
-    ``headroom`` is the allowed delay divided by the measured one. A window changes only while it is in use, and at most
-    doubles: a traffic shaper lets a short burst pass at full speed. It shrinks to no less than a quarter of the
-    ``opposite`` direction's bytes, which may have caused the delay.
+    ``used`` bytes were in flight during the last round trip. ``headroom`` is the allowed delay divided by the measured
+    delay, so the window grows if it is above 1, and shrinks if it is below.
+
+    A window that is hardly used keeps its size. It at most doubles, because a traffic shaper lets short bursts through
+    at full speed. It is never less than a quarter of ``opposite``, the bytes in flight in the other direction, because
+    those may have caused the delay.
     """
     fitting = min(window, used) * min(headroom, 2.0)
     if headroom >= 1 or used < window / 4:
@@ -36,7 +40,10 @@ def next_window(window: int, used: int, headroom: float, opposite: int = 0) -> i
 
 
 class Pacer:
-    """Counts the bytes of all channels on one connection, and adapts their windows to the delay."""
+    """Limits the data in flight on one SSH connection, so that a large transfer does not delay the other channels.
+
+    It counts the bytes of all channels, and adapts the send and receive windows to the measured round-trip time.
+    """
 
     def __init__(self, connection: SSHClientConnection) -> None:
         self._connection = connection
@@ -46,22 +53,22 @@ class Pacer:
         self._sent_at_probe = self._received_at_probe = 0
         self._probes: set[asyncio.Task[None]] = set()
         self._waiting: list[asyncio.Event] = []
-        self._start_probe()  # the round trip, before anything is queued
+        self._start_probe()  # measure the round-trip time before any data is queued
 
     @classmethod
     def of(cls, connection: SSHClientConnection) -> Pacer:
         pacer: Pacer | None = connection.get_extra_info("pacer")
-        if pacer is None or pacer._connection is not connection:  # the lookup falls back to a jump host's
+        if pacer is None or pacer._connection is not connection:  # get_extra_info may return the jump host's pacer
             connection.set_extra_info(pacer=(pacer := cls(connection)))
         return pacer
 
     @property
     def piece_size(self) -> int:
-        """The most that a channel writes at once."""
+        """The maximum number of bytes that a channel may send in one write."""
         return self._send_window // 4
 
     def on_sent(self, size: int) -> int:
-        """Counts a write, and returns its position in the connection's data."""
+        """Records that ``size`` bytes were sent, and returns the total number of bytes sent on the SSH connection."""
         self._sent += size
         self._probe_if_due()
         return self._sent
@@ -71,7 +78,11 @@ class Pacer:
         self._probe_if_due()
 
     def holds(self, position: int, wake: asyncio.Event) -> bool:
-        """Returns whether a channel must wait after its write at ``position``. If so, ``wake`` will be set."""
+        """Returns whether a channel must wait before writing again, because too much sent data is unacknowledged.
+
+        ``position`` is the value that ``on_sent`` returned for the channel's earlier write. If the channel must wait,
+        the event ``wake`` is set at the next acknowledgement.
+        """
         if is_ahead := position - self._confirmed > self._send_window:
             self._waiting.append(wake)
         return is_ahead

@@ -57,9 +57,13 @@ class SshLink:
         """Addresses that the host's name resolved to."""
         self.report = LinkReport(target, since=time.time())
         self.prompt: LoginPrompt | None = None
-        """The prompt at which the login, or that of a jump host, has stopped. It stays set if the user declines."""
+        """The prompt, such as for a password, that the SSH login to this host or its jump host is waiting on.
+
+        It stays set if the user declines the prompt.
+        """
         self.abort_reason: Exception | None = None
-        """Why the last connection was aborted locally; asyncssh does not pass this on to the channels."""
+        """Why dnet-tui aborted the last connection. Stored here because asyncssh does not tell the channels the reason.
+        """
 
     # -- public -------------------------------------------------------------------------------------------
 
@@ -167,8 +171,8 @@ class SshLink:
         async with contextlib.AsyncExitStack() as stack:
             tunnel = None
             if self.target.jump:
-                # Connect to the jump host before acquiring the semaphore, or the attempts that wait for it could block
-                # it.
+                # Connect to the jump host before acquiring the semaphore. Otherwise, attempts that are waiting for the
+                # jump host could hold all of its slots and deadlock.
                 hop = await stack.enter_async_context(self._pool.lease(hop_target(self.target)))
                 unsubscribe = hop.on_change(lambda: self._set_prompt(hop.prompt))
                 try:
@@ -199,7 +203,7 @@ class SshLink:
                 raise problems.lost(self.target, None)
             self._on_connected(connection, attempt)
             if self.target.jump:
-                self._hop_lease = stack.pop_all()  # the hop is held as long as the connection through it
+                self._hop_lease = stack.pop_all()  # keep the jump host connected while this connection uses it
         return connection
 
     def _attempt(self, quick: bool) -> Attempt:
@@ -375,7 +379,10 @@ class SshPool:
                 await link.close()
 
     async def survey(self, target: SshTarget) -> LoginRecord:
-        """See ``offers.survey``. Concurrent calls share one, since hundreds of connections would swamp the agent."""
+        """Returns the SSH keys that a login to ``target`` would offer, without connecting.
+
+        Concurrent calls share one lookup, so that hundreds of nodes do not overload the SSH agent.
+        """
         await library.load()
         from backends.ssh.offers import survey
 

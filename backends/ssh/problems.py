@@ -14,7 +14,8 @@ from backends.ssh import obstacles
 if TYPE_CHECKING:
     from backends.ssh.login import Login
 
-#: Messages of servers that end a connection because of failed logins (OpenSSH's auth.c; it has no code of its own).
+#: The server's message when it disconnects after too many failed logins (OpenSSH's auth.c). There is no error code for
+#: this case.
 _TOO_MANY = "too many authentication failures"
 
 
@@ -30,7 +31,7 @@ def no_algorithm(host: str, option: str, configured: Sequence[str]) -> Unreachab
     certificates = any("-cert-" in name for name in configured)
     return Unreachable(
         f"{option} in the SSH configuration leaves no usable algorithm for {host}: {listed}.",
-        hint=f"Add one that dnet-tui supports to {option} in ~/.ssh/config, or remove that line."
+        hint=f"Add an algorithm that dnet-tui supports to {option} in ~/.ssh/config, or remove that line."
         + (" Certificates need a @cert-authority line in known_hosts." if certificates else ""),
     )
 
@@ -129,14 +130,14 @@ def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRe
         notes.append("Not retried automatically, so that the server does not block your address.")
     fix = obstacle.fix.replace("@NODE", f"@{target.host}")
     hints = [fix, *(note for note in notes if note not in fix)]
-    if not fix.endswith("."):  # it ends with a command, which nothing may follow
+    if not fix.endswith("."):  # the fix ends with a command, so put it last, where it is easy to copy
         hints.append(hints.pop(0))
     message = f"SSH login as {target.user} on {target.host} failed{reason}"
     return obstacles.LoginRefused(message, obstacle, hint=" ".join(hints), original=original)
 
 
 def _timed_out(target: SshTarget, original: str, login: Login | None, limit: float) -> tuple[str, str]:
-    """Returns a message and a hint."""
+    """Returns (message, hint) for an SSH connection attempt that timed out, depending on how far it got."""
     where, seconds = describe_address(target), f"{limit:g} s"
     if original == "name":
         return f"The name {target.host} was not resolved within {seconds}.", "Is the DNS resolver responding?"
@@ -146,11 +147,11 @@ def _timed_out(target: SshTarget, original: str, login: Login | None, limit: flo
     if login.phase == "greeting":
         hint = "Its sshd is hung or overloaded, or something else listens on that port."
         return f"{where} accepts connections but never responds.", hint
-    return f"The login at {where} did not finish within {seconds}.", "Check its sshd log for the delay."
+    return f"The login to {where} did not finish within {seconds}.", "Check its sshd log for the delay."
 
 
 def _closed_by_peer(target: SshTarget, login: Login | None, proxy_stderr: str) -> tuple[str, str]:
-    """Returns a message and a hint."""
+    """Returns (message, hint) for an SSH connection that the server or ``ProxyCommand`` closed before the login."""
     where = describe_address(target)
     if target.proxy_command:
         hint = "See ProxyCommand in ~/.ssh/config, and run it by hand."

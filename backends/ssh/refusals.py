@@ -47,7 +47,7 @@ class Refusals(dict[SshTarget, Refusal]):
                 del self[target]
 
     def allow(self, target: SshTarget) -> None:
-        """Forgets the refusals of ``target`` and its jump hosts, so that connecting is tried again."""
+        """Forgets the rejected logins and host keys of ``target`` and its jump hosts, so that they can be retried."""
         addresses = {(target.host, target.port), *((hop.host, hop.port) for hop in target.jump)}
         for refused in tuple(self):
             if (refused.host, refused.port) in addresses:
@@ -81,7 +81,7 @@ class HostKeyPrompter:
             known_as=unknown.known_as,
         )
         answer = await self._answers.get(question)
-        self._answers.drop(question.key)  # after a yes the answer is in known_hosts
+        self._answers.drop(question.key)  # no need to cache it: an accepted key is saved in known_hosts
         if answer != YES:
             self._answers.decline(question.key)
             return False

@@ -16,10 +16,10 @@ from backends.errors import TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
 
-#: Display name of the source of a mapping's values.
+#: Label that is shown as the source of values from the user's per-node SSH settings.
 MAPPED = "your SSH settings"
-#: Display name of the source of values that come from the login to the manager.
-_FROM_SWARM = "the swarm's SSH address"
+#: Label that is shown as the source of values taken from the SSH login to the manager.
+_FROM_SWARM = "the manager's SSH login"
 #: Maximum length of a jump chain; a longer one is taken to be a loop.
 _MAX_HOPS = 8
 _TOKEN = re.compile(r"%(.)")
@@ -65,7 +65,10 @@ class TargetResolver:
         self._config.forget()
 
     def remember(self, hostname: str, text: str) -> None:
-        """Maps the node ``hostname`` to ``[user@]host[:port]``, unless it has settings already."""
+        """Records ``text`` (``[user@]host[:port]``) as the SSH address of the node ``hostname``.
+
+        Does nothing if the user already has SSH settings for that node.
+        """
         hop = names.parse_hop(text)
         if hostname and mapping_of(self.mappings, hostname)[1] is None:
             self.mappings = {**self.mappings, hostname: NodeMapping(host=hop.host, user=hop.user, port=hop.port)}
@@ -82,7 +85,8 @@ class TargetResolver:
     ) -> Resolution:
         """Returns the SSH destinations to try for a swarm node, best first. Raises ``Unreachable`` on failure.
 
-        ``via`` is the login to the manager. It is the jump host of last resort, and its user is the default.
+        ``via`` is the manager's SSH destination. The manager is tried as a jump host if all else fails, and its user
+        name is the default for the node.
         """
         name, mapping = mapping_of(self.mappings, hostname, node_id)
         overrides = mapping or NodeMapping()
@@ -128,13 +132,16 @@ class TargetResolver:
         targets = _distinct(targets)
         if via is not None and overrides.jump != "":
             direct = [target for target in targets if not target.jump and not target.proxy_command]
-            # A jump host, too, may be reachable for the managers only.
+            # The node's own jump host may also be reachable only from the managers.
             jumped = [t for t in targets if t.jump and all((h.host, h.port) != (via.host, via.port) for h in t.jump)]
             targets += [_through(via, candidates[-1]) for candidates in (direct, jumped) if candidates]
         return Resolution(tuple(targets), overrides.socket, overrides.sudo, tuple(skipped))
 
     async def host(self, address: names.LoginAddress, via: SshTarget | None) -> Resolution:
-        """Returns the SSH destinations to try for a host that the user typed. See ``node``."""
+        """Returns the SSH destinations to try for a host that the user typed.
+
+        ``via`` is the manager's SSH destination, which is tried as a jump host if a direct connection fails.
+        """
         target = await self.login(address.host, address.user, address.port, "the host you entered", via)
         if via is None or target.jump or target.proxy_command or target.host != address.host:
             return Resolution((target,))
@@ -146,8 +153,9 @@ class TargetResolver:
     ) -> SshTarget:
         """Returns the settings for an SSH login to ``host``. Raises ``Unreachable`` for an invalid host or user.
 
-        If ``user`` or ``port`` is not given, it comes from the SSH config. ``origin`` is display text that says where
-        ``host`` came from. The user of ``via`` is the default.
+        If ``user`` or ``port`` is not given, it comes from the SSH config. If the config sets no user either, the user
+        of ``via``, the manager's SSH destination, is used. ``origin`` is display text that says where ``host`` came
+        from.
         """
         if not names.is_host(host):
             raise Unreachable(f"{host!r} is not a valid host name or address.")
@@ -173,8 +181,8 @@ class TargetResolver:
     ) -> SshTarget:
         if mapping.user and not names.is_user(mapping.user):
             raise Unreachable(f"{mapping.user!r} is not a valid user name.")
-        # A mapping is overlaid on the SSH settings, so that both can be shown; without one, ssh sees the user (Match
-        # user).
+        # Per-node settings are applied on top of the ``ssh -G`` output, so that both values can be shown. Any other
+        # user and port are passed to ssh, so that ``Match user`` blocks apply.
         mapped = mapped_by == MAPPED
         settings = await self._config.settings(host, "" if mapped else mapping.user, 0 if mapped else mapping.port)
         facts: list[SettingSource] = []

@@ -17,7 +17,8 @@ from backends.errors import Unreachable
 DEFAULT_LIMIT = 10
 #: Seconds until a closed session's slot is free; the server takes about 350 ms.
 RELEASE_DELAY = 0.4
-#: Seconds for a dropped stream's reader to notice, and for the waiting session to get its slot.
+#: Seconds for which the connection still counts as full after a stream was closed to free a session. This gives the
+#: stream's reader time to notice, and the waiting caller time to take the session.
 _DROP_GRACE = 5.0
 
 

@@ -20,7 +20,7 @@ from backends.ssh import problems
 from backends.ssh.channels import BufferedChannel, ChannelSession, open_session
 from backends.ssh.pool import SshLink, SshPool
 
-#: Bytes that are kept of each stream; the rest is only counted.
+#: Maximum bytes kept of stdout and of stderr. Further output is only counted.
 DEFAULT_CAP = 256 * 1024
 
 

@@ -15,13 +15,13 @@ from backends.ssh.sessions import Sessions, SessionSlot
 
 
 class ChannelStream(BufferedChannel, EngineStream):
-    """``EngineStream`` on an SSH channel."""
+    """A byte stream to a remote Docker engine over an SSH channel."""
 
     def __init__(self, sessions: Sessions) -> None:
         super().__init__()
         self._sessions = sessions
         self.slot: SessionSlot | None = None
-        """The session that the stream occupies; ``None`` for a forwarded socket, which needs none."""
+        """The stream's reservation against sshd's ``MaxSessions`` limit; ``None`` for a forwarded socket."""
         self._idle = self._closed = False
 
     def reuse(self, use: StreamUse) -> bool:
@@ -42,11 +42,11 @@ class ChannelStream(BufferedChannel, EngineStream):
         self._mark_short()
 
     def close_if_idle(self) -> bool:
-        """Frees the stream's session if no request is using it. Returns whether it did."""
+        """Closes the stream to free its SSH session, unless a request is using it. Returns whether it was closed."""
         return self._idle and self._give_up_session()
 
     def drop_if_optional(self) -> bool:
-        """Frees the stream's session if dnet-tui can do without it, as with statistics. Returns whether it did."""
+        """Closes an optional stream (stats or events) to free its SSH session. Returns whether it was closed."""
         return self.slot is not None and self.slot.use is StreamUse.SPARE and self._give_up_session()
 
     def _give_up_session(self) -> bool:
@@ -56,7 +56,11 @@ class ChannelStream(BufferedChannel, EngineStream):
         return True
 
     def _mark_short(self) -> None:
-        """Stops counting the session as long-lived. sshd takes a moment to close one, and a new stream may wait."""
+        """Stops counting this stream's SSH session against the limit for long-lived sessions.
+
+        sshd takes a moment to close a session. Meanwhile, a new long-lived stream should wait for it instead of
+        failing.
+        """
         if self.slot is not None:
             self.slot.set_use(StreamUse.SHORT)
 
@@ -75,9 +79,9 @@ class ChannelStream(BufferedChannel, EngineStream):
 
 
 async def open_stream(link: SshLink, use: StreamUse, *, socket: str = "", command: str = "") -> ChannelStream:
-    """Opens a stream to the remote ``socket``, or else to ``command``.
+    """Opens a stream to the remote unix socket ``socket``, or else to the stdin and stdout of the remote ``command``.
 
-    Raises the errors of ``open_unix`` and ``open_session``.
+    Raises the same errors as ``open_unix`` and ``open_session``.
     """
     stream = ChannelStream(link.sessions)
 
