@@ -191,7 +191,7 @@ class JoinOperation:
                 networks = await self.target.engine.list(Kind.NETWORK)
             except BackendError:
                 return False
-            if {"ingress", "docker_gwbridge"} <= {one.name for one in networks if isinstance(one, Network)}:
+            if {"ingress", "docker_gwbridge"} <= {net.name for net in networks if isinstance(net, Network)}:
                 return True
             if self.clock.monotonic() > deadline:
                 return False

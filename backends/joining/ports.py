@@ -133,7 +133,7 @@ async def check_ports(
         return Probe(ends[check[0] if inbound else check[1]].name, port, protocol, inbound, reachability, note)
 
     probes = tuple(map(probe, checks))
-    failed = [check for check, one in zip(checks, probes, strict=True) if one.result is Reachability.NO]
+    failed = [check for check, test in zip(checks, probes, strict=True) if test.result is Reachability.NO]
     fixes = await asyncio.gather(*(_fixes(key, ends, failed, others) for key in ends))
     return PortResults(probes, tuple(port for port, why in closed.items() if "in use" in why), tuple(chain(*fixes)))
 
@@ -149,7 +149,7 @@ async def _fixes(
         sources = [ends[a].address for a, b, port in failed if (b, port) == (key, name)]
         targets = [ends[b].address for a, b, port in failed if (a, port) == (key, name)]
         sources, targets = (
-            [one for one in (*peers, *(others if peers and key == _NEW else ())) if is_address(one)]
+            [peer for peer in (*peers, *(others if peers and key == _NEW else ())) if is_address(peer)]
             for peers in (sources, targets)
         )
         decision = Decision(FirewallOutcome.UNKNOWN)
@@ -157,7 +157,7 @@ async def _fixes(
             decision = decide_peers(state, end.address, product(sources, [name]), product(targets, [name]))
         command, manager = decision.fix, end.facts.firewall if end.facts is not None else ""
         if decision.outcome is FirewallOutcome.UNKNOWN and (manager or key == _NEW):
-            command = "; ".join(line for one in sources for line in admit(manager, swarm_opening(name, one)))
+            command = "; ".join(line for source in sources for line in admit(manager, swarm_opening(name, source)))
         if command:
             fixes.append(PortFix(*split_port(name), command, "" if key == _NEW else end.name))
     return fixes

@@ -92,8 +92,8 @@ def executable(architecture: str) -> bytes:
     start = header.size + 2 * segment.size
 
     def describe(kind: int, permissions: int, address: int, size: int) -> bytes:
-        place = (0, address, address, size, size)
-        return segment.pack(kind, *((permissions, *place) if wide else (*place, permissions)), 0x10000)
+        extent = (0, address, address, size, size)
+        return segment.pack(kind, *((permissions, *extent) if wide else (*extent, permissions)), 0x10000)
 
     identity = (b"\x7fELF", 2 if wide else 1, 1, 1, 2, machine.number, 1)  # little-endian, version 1, ET_EXEC
     layout = (_LOAD_ADDRESS + start, header.size, 0, machine.flags, header.size, segment.size, 2, 0, 0, 0)

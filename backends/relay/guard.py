@@ -36,11 +36,11 @@ def guarded(engine: Engine, label: str) -> contextlib.AbstractAsyncContextManage
     A separate process then removes the images and never-started containers that have ``label``.
     """
     link = engine.link
-    return _here(link.spec, label) if isinstance(link, LocalNodeLink | TcpNodeLink) else _on_manager(link, label)
+    return _locally(link.spec, label) if isinstance(link, LocalNodeLink | TcpNodeLink) else _on_manager(link, label)
 
 
 @contextlib.asynccontextmanager
-async def _here(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
+async def _locally(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
     """Runs a local shell that calls ``main`` to clean up if dnet-tui dies inside the ``with`` block.
 
     On a normal exit, dnet-tui writes a line to the shell's stdin. End of file without that line triggers the cleanup.

@@ -24,13 +24,13 @@ from backends.relay.planning import RelayFailed, RouteFailed
 from backends.ssh.channels import BufferedChannel, channel_options
 
 #: Limits for unauthenticated clients: seconds to send a name, length of the name, and number of concurrent clients.
-_NAME_TIMEOUT, _MAX_NAME, _MAX_NAMELESS = 5.0, 128, 256
+_NAME_TIMEOUT, _MAX_NAME, _MAX_UNIDENTIFIED = 5.0, 128, 256
 #: Seconds between heartbeats, and seconds without input after which the container shuts down. Its cleanup takes
 #: another 4 s.
 _HEARTBEAT_INTERVAL, _MAX_SILENCE = 0.5, 5
 
 
-class _Call(BufferedChannel):
+class _IncomingConnection(BufferedChannel):
     """An incoming TCP connection to the relay container on the manager, normally from a node's relay task."""
 
     def __init__(self) -> None:
@@ -79,8 +79,8 @@ class Hub:
     ) -> None:
         self._remote = remote
         self.container_id, self._session, self.connection, self._key = container_id, session, connection, key
-        self._expected: dict[str, Callable[[_Call], Awaitable[None]]] = {}
-        self._nameless: dict[_Call, None] = {}
+        self._expected: dict[str, Callable[[_IncomingConnection], Awaitable[None]]] = {}
+        self._unidentified: dict[_IncomingConnection, None] = {}
         """The incoming connections whose clients have not identified themselves yet, oldest first."""
         self._tasks = {asyncio.create_task(self._send_heartbeats(), name="relay heartbeat")}
 
@@ -158,12 +158,12 @@ class Hub:
         result: asyncio.Future[SSHClientConnection] = asyncio.get_running_loop().create_future()
         logins: set[asyncio.Task[Any] | None] = set()
 
-        async def log_in(call: _Call) -> None:
+        async def log_in(incoming: _IncomingConnection) -> None:
             logins.add(asyncio.current_task())
             expected = await asyncio.shield(host_key)
             try:
                 connection = await tunnel.log_in(
-                    call.read, call.write, call.close, key=self._key, host_key=expected, remote=self._remote
+                    incoming.read, incoming.write, incoming.close, key=self._key, host_key=expected, remote=self._remote
                 )
             except ConnectionError as error:
                 # A login is attempted only after the host key has matched, so only the real task can cause this.
@@ -203,27 +203,27 @@ class Hub:
             self.connection.send_debug("")
             await asyncio.sleep(_HEARTBEAT_INTERVAL)
 
-    def _accept(self, host: str, port: int) -> _Call:
-        call = _Call()
+    def _accept(self, host: str, port: int) -> _IncomingConnection:
+        incoming = _IncomingConnection()
         # At the limit, drop the oldest client. A real task sends its name immediately, so idle clients cannot block it.
-        if len(self._nameless) >= _MAX_NAMELESS:
-            oldest = next(iter(self._nameless))
-            del self._nameless[oldest]
+        if len(self._unidentified) >= _MAX_UNIDENTIFIED:
+            oldest = next(iter(self._unidentified))
+            del self._unidentified[oldest]
             oldest.close()
-        self._nameless[call] = None
-        task = asyncio.create_task(self._serve(call), name="relay call")
+        self._unidentified[incoming] = None
+        task = asyncio.create_task(self._serve(incoming), name="relay call")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
-        return call
+        return incoming
 
-    async def _serve(self, call: _Call) -> None:
+    async def _serve(self, incoming: _IncomingConnection) -> None:
         with contextlib.suppress(OSError), contextlib.ExitStack() as on_failure:
-            on_failure.callback(call.close)
+            on_failure.callback(incoming.close)
             try:
                 async with asyncio.timeout(_NAME_TIMEOUT):
-                    log_in = self._expected.get(await call.read_name())
+                    log_in = self._expected.get(await incoming.read_name())
             finally:
-                self._nameless.pop(call, None)
+                self._unidentified.pop(incoming, None)
             if log_in is not None:
-                await log_in(call)
+                await log_in(incoming)
                 on_failure.pop_all()

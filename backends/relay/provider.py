@@ -316,7 +316,7 @@ class RelayProvider(LinkProvider):
             if wait:
                 await run.wait_for_hubs()
                 left = await leftovers.remove_runs(engine, self._ended_runs)
-            stuck = ", ".join(one.name for one in left if wait or one.collection == "services")
+            stuck = ", ".join(item.name for item in left if wait or item.collection == "services")
             problem = f"The relay was stopped, but {stuck} could not be removed." if stuck else ""
         except BackendError as error:
             problem += f" {error}"

@@ -95,7 +95,7 @@ class RelayRun:
 
         ``on_stall`` is called if the task is running but cannot reach the manager right away.
         """
-        place, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
+        rendezvous, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
         # The task identifies itself with a random token, so that no other client can even trigger a login attempt.
         token, public = secrets.token_hex(16), self.key.export_public_key().decode().strip()
         owner = f"{self.id}-{secrets.token_hex(4)}"  # unique, so that a task never removes its successor's containers
@@ -103,14 +103,14 @@ class RelayRun:
         async with contextlib.AsyncExitStack() as stack:
             async with (
                 self._starting[route],
-                place.hub.listen(place.address) as port,
-                place.hub.expect(token, host_key) as login,
+                rendezvous.hub.listen(rendezvous.address) as port,
+                rendezvous.hub.expect(token, host_key) as login,
             ):
                 stall = str(_STALL_SECONDS[route])
                 command = specs.command(
-                    specs.TASK, public, place.address, str(port), token, stall, f"{RUN_LABEL}={owner}"
+                    specs.TASK, public, rendezvous.address, str(port), token, stall, f"{RUN_LABEL}={owner}"
                 )
-                service = await stack.enter_async_context(self.service(node, image, command, place.network))
+                service = await stack.enter_async_context(self.service(node, image, command, rendezvous.network))
                 await self._watch(service, login, host_key, on_stall)
             self.spawn(self._hold(login.result(), stack.pop_all()))
         return service, login.result(), {**self.labels, RUN_LABEL: owner}
@@ -216,7 +216,7 @@ class RelayRun:
         except ApiError as error:
             raise RouteFailed(str(error)) from error
         endpoints = as_object(nested(inspected, "NetworkSettings", "Networks")).values()
-        if not (address := next((one.get("IPAddress") for one in endpoints), "")):
+        if not (address := next((endpoint.get("IPAddress") for endpoint in endpoints), "")):
             raise RouteFailed("the relay container on the manager got no IP address on its overlay network")
         return _Rendezvous(hub, network, address)
 

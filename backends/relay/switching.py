@@ -218,7 +218,7 @@ class SwitchingLink(NodeLink):
             known = error if isinstance(error, RelayFailed) else None
             if isinstance(error, RouteFailed) and not self._has_connected:
                 self._wait = max(self._wait, _FIREWALL_WAIT)
-            self._back_off(for_good=known is not None and known.lasting)
+            self._back_off(permanently=known is not None and known.lasting)
             self._show(RelayStatus("failed", reason=known.reason if known else "could not be reached"), error)
             raise
 
@@ -235,8 +235,8 @@ class SwitchingLink(NodeLink):
         self._retry_at, self._wait = asyncio.get_running_loop().time() + _FIRST_WAIT, _FIRST_WAIT
         self._show(status)
 
-    def _back_off(self, *, for_good: bool = False) -> None:
-        self._retry_at = math.inf if for_good else asyncio.get_running_loop().time() + self._wait
+    def _back_off(self, *, permanently: bool = False) -> None:
+        self._retry_at = math.inf if permanently else asyncio.get_running_loop().time() + self._wait
         self._wait = min(1.5 * self._wait, _MAX_WAIT)
 
     async def _close_ssh(self) -> None:

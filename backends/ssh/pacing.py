@@ -99,9 +99,9 @@ class Pacer:
         task.add_done_callback(self._probes.discard)
 
     async def _probe(self) -> None:
-        position, up, received, began = self._sent, self._sent - self._confirmed, self._received, time.monotonic()
+        position, up, received, started = self._sent, self._sent - self._confirmed, self._received, time.monotonic()
         await self._connection._make_global_request(b"keepalive@openssh.com")  # also returns if the connection ends
-        seconds = max(time.monotonic() - began, 1e-6)
+        seconds = max(time.monotonic() - started, 1e-6)
         down = (self._received - received) * 4 // 3  # asyncssh refills a window only when it is half empty
         self._confirmed, self._round_trip = position, min(self._round_trip, seconds)
         headroom = (self._round_trip + _MAX_DELAY) / seconds

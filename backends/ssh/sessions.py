@@ -77,7 +77,7 @@ class Sessions:
         """Callbacks that close an events or stats stream to free its SSH session, and return whether they did."""
         self._waiters: list[tuple[StreamUse, asyncio.Future[None]]] = []
         self._freed_at = float("-inf")
-        self._unserved_at = float("-inf")
+        self._gave_up_at = float("-inf")
         self._dropped_at = float("-inf")
 
     @property
@@ -101,7 +101,7 @@ class Sessions:
 
         True if such a request is waiting now, or if one gave up waiting after ``since`` (event loop time).
         """
-        return self._unserved_at > since or any(use is StreamUse.SHORT for use, _ in self._waiters)
+        return self._gave_up_at > since or any(use is StreamUse.SHORT for use, _ in self._waiters)
 
     @property
     def _long_lived_slots(self) -> int:
@@ -133,7 +133,7 @@ class Sessions:
                 if (use, waiter) in self._waiters:
                     self._waiters.remove((use, waiter))
                     if use is StreamUse.SHORT:
-                        self._unserved_at = asyncio.get_running_loop().time()
+                        self._gave_up_at = asyncio.get_running_loop().time()
                 else:
                     self._wake_next()  # cancelled after being woken: pass the slot on
                 raise
