@@ -36,7 +36,7 @@ DEFAULT_FILE_MIB = 50
 _POLL_INTERVAL, _NAME_REFRESH_INTERVAL, _RETRY_DELAY = 0.1, 5.0, 3.0
 #: Seconds that a node keeps capturing without a keepalive, and between keepalives.
 _LEASE, _KEEPALIVE_INTERVAL = 20.0, 6.0
-#: Seconds that packets from other nodes wait for a node that has stopped reporting.
+#: Seconds to wait for a node that has stopped sending data, before the other nodes' packets are shown without it.
 _STALL_TIMEOUT = 5.0
 #: Clock offset in seconds above which a node's timestamps are corrected.
 _MAX_CLOCK_OFFSET = 0.1
@@ -108,11 +108,13 @@ class Capture:
         self.ended = ""
         """Message that explains why the capture stopped by itself."""
         self._clock_offsets: dict[str, float] = {}
-        """For each node, a lower bound on its clock offset from the local clock, in seconds."""
+        """Seconds by which each node's clock is ahead of the local clock, by node ID. Network delay makes this a lower
+        bound.
+        """
         self._names: dict[tuple[str, str], tuple[str, frozenset[str]]] = {}
         self._owners = Owners(cluster.snapshot, tasks=True)
         self._reported: dict[str, tuple[float, set[str]]] = {}
-        """Maps node ID to (time up to which the node has reported packets, IDs of its captured containers)."""
+        """For each capture stream, by name: (time up to which it has delivered packets, IDs of its containers)."""
         self._refreshed_at = 0.0
 
     async def run(self) -> None:

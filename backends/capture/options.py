@@ -1,4 +1,4 @@
-"""Which packets to capture, and how many bytes of each."""
+"""Options of a packet capture: which packets to capture, and how many bytes of each."""
 
 from __future__ import annotations
 

@@ -16,8 +16,8 @@ from backends.model import Value
 
 #: Number of packets kept in memory; a capture file gets all of them.
 MAX_PACKETS = 5000
-#: Allowed clock skew in seconds. An arrival waits this long for its departure; after twice this time packets are shown,
-#: in order.
+#: Allowed clock skew between nodes, in seconds. An incoming packet is processed this much later, so that the sender's
+#: copy is processed first. Packets are shown, in order, after twice this time.
 _CLOCK_SKEW = 0.15
 #: Seconds until a packet counts as lost, and for which it is remembered. A SYN is remembered longer, since it is
 #: retransmitted after 1, 3, 7 and 15 s.
@@ -32,7 +32,7 @@ class DeliveryStatus(StrEnum):
     """Whether a packet reached its destination."""
 
     UNKNOWN = ""
-    """The receiving end is not being captured."""
+    """Delivery is unknown, because no capture is running at the packet's destination."""
     UNDERWAY = "underway"
     YES = "yes"
     LOST = "lost"
@@ -88,7 +88,7 @@ class _Sent:
     """
     expected: frozenset[str]
     candidates: frozenset[str]
-    """Containers that may be the recipient."""
+    """IDs of the containers that may be the packet's recipient."""
     number: int = -1
     """Number of the corresponding ``Packet``; -1 until it is added to the log."""
     status: DeliveryStatus = DeliveryStatus.UNKNOWN

@@ -1,4 +1,4 @@
-"""Finds network faults between nodes from the results of test packets sent between every pair of nodes."""
+"""Finds network problems between nodes from the results of test packets sent between every pair of nodes."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
         failed = {(*pair, port): result for pair in within for port, result in lost[pair].items()}
         total += _with_rules(view, _unreachable_fault(view, measured, source, target), failed)
     yield from total
-    # A rule that cuts one direction also drops the replies of the other.
+    # A rule that blocks A to B also drops the replies to tests from B to A. Do not report the same fix twice.
     fixed = {(fault.fix, fault.fix_on) for fault in total if fault.fix}
     for port in dict.fromkeys(port for ports in lost.values() for port in ports):
         closed = {pair for pair, ports in lost.items() if port in ports and pair not in cut}
@@ -59,9 +59,10 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 def _with_rules(
     view: NetworkState, fault: NetworkFault, failed: Mapping[PortCheck, str], size: int = 60
 ) -> Iterator[NetworkFault]:
-    """Adds the firewall rule that explains the ``failed`` checks, at their senders or their receivers, and its fix.
+    """Looks for firewall rules that explain the ``failed`` port tests, on both the sending and the receiving nodes.
 
-    Nodes that need different fixes get a fault each.
+    Yields the problem report ``fault`` with the blocking rule and its fix added. If several nodes need different fixes,
+    yields one report per node.
     """
     nodes = sorted({id for check in failed for id in check[:2]}, key=view.name)
     decisions = {id: between.firewall_decision(view, id, failed, size) for id in nodes}
@@ -75,7 +76,7 @@ def _with_rules(
         message = f"A firewall blocks all of Swarm's ports for {fault.location_text}."
         fault = NetworkFault(FaultCause.FIREWALL, message, fault.where)
     if len(blamed) == len(nodes) > 2:
-        # Commands that also admit a node's own address are the same on all nodes with the same firewall.
+        # If the fix allows every node's address, including the node's own, all nodes can run the same command.
         everyone = [(a, b, port) for port in dict.fromkeys(check[2] for check in failed) for a in nodes for b in nodes]
         shared = [between.firewall_decision(view, id, everyone, size) for id in nodes]
         if len({one.fix for one in shared}) == 1 and shared[0].fix:
@@ -149,7 +150,7 @@ def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, 
 def _blocked_port_fault(
     view: NetworkState, port: str, source: str, target: str, lost: list[dict[str, str]]
 ) -> NetworkFault:
-    """Returns the network fault to report for a port that is blocked between two nodes."""
+    """Returns the problem to report for a port that is blocked between two nodes."""
     a, b = _names(view, source, target)
     number, _, protocol = port.partition(" ")
     cause = between.blocked_cause(port)
@@ -194,7 +195,7 @@ def _overlay_faults(
         for source, target, _ in _grouped_undirected(bad, pairs):
             yield _no_traffic_fault(view, cause, source, target)
     for source, target, within in _grouped_undirected(large, pairs):
-        # A rule may drop by length.
+        # The cause may be a firewall rule that matches on packet length.
         failed = {(*path, f"{view.data_port} udp"): "lost" for a, b in within for path in ((a, b), (b, a))}
         size = min((link.mtu for check in failed if (link := view.uplink(check[0]))), default=1500)
         yield from _with_rules(view, _mtu_fault(view, measured, source, target, within), failed, size)
@@ -269,6 +270,6 @@ def _mtu_fault(
     more = between.mtu_evidence(view, (id for id in nodes if view.name(id) == fault.fix_on))
     if not fault.fix:
         more.append(
-            f"create each overlay network anew, also ingress, with --opt com.docker.network.driver.mtu={passed}"
+            f"recreate each overlay network, including ingress, with --opt com.docker.network.driver.mtu={passed}"
         )
     return replace(fault, evidence=(*fault.evidence, *more))

@@ -104,7 +104,7 @@ class DoctorReport:
     """Result of one run of the doctor, the swarm-wide network check."""
 
     faults: tuple[NetworkFault, ...] = ()
-    """The network faults that were found, most severe first."""
+    """The network problems that were found, most severe first."""
     passed: tuple[str, ...] = ()
     nodes: Mapping[str, NodeAccess] = field(default_factory=dict)
     """All nodes by name, with how each was accessed or why it could not be."""
@@ -119,13 +119,17 @@ class DoctorReport:
 
     @property
     def one_shot_note(self) -> str:
-        """Says which nodes were examined by one-shot tasks; empty if none was."""
+        """A note for the user that lists the nodes that could only be checked by running temporary swarm tasks on them.
+
+        Empty if there are no such nodes.
+        """
         names = [name for name, one in self.nodes.items() if one.method is PrivilegeMethod.ONE_SHOT]
         if not names:
             return ""
         return (
-            f"{listing(names, 4)} {'was' if len(names) == 1 else 'were'} examined by one-shot tasks, because the Swarm "
-            "link finds no route. Gossip peer lists there are unknown."
+            f"{listing(names, 4)} {'was' if len(names) == 1 else 'were'} examined by temporary diagnostic tasks, "
+            "because dnet-tui's relay service cannot connect from there to the manager. "
+            "Gossip peer lists there are unknown."
         )
 
 
@@ -146,13 +150,15 @@ async def examine(cluster: Cluster) -> DoctorReport:
     measured = confirmed(first, first)  # drops only the pairs of nodes with unfinished tests
     faults = _faults(view, measured)
     if any(fault.cause not in _PERSISTENT for fault in faults):
-        # A starting or stopping task briefly looks like a fault. The starts of one-shot tasks are delay enough.
+        # A starting or stopping task briefly looks like a problem, so wait and check again. Temporary diagnostic tasks
+        # are slow to start, so with them no extra wait is needed.
         first_view = view
         await asyncio.sleep(0 if view.one_shot else _RECHECK_DELAY)
         pairs = {frozenset(path[:2]) for path in first.pings}
         view, measured = await _collect(cluster, probes, pairs)
         if first_view.one_shot or view.one_shot:
-            # A slow task leaves gaps that change how findings are grouped, so both rounds get the same port results.
+            # A slow diagnostic task leaves some tests unfinished. That changes how failures are grouped into messages,
+            # and the rounds are compared by message, so both rounds must use the same port results.
             first, measured = confirmed(first, measured), confirmed(measured, first)
             faults = _faults(first_view, replace(first, port_checks=measured.port_checks))
         before = {fault.message for fault in faults}
@@ -187,7 +193,10 @@ async def examine(cluster: Cluster) -> DoctorReport:
 
 
 async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
-    """Returns the routes of reverse proxies, compared with the ports on which their backends listen. Sends no HTTP."""
+    """Returns the routes of the swarm's reverse proxies, each checked against the ports that its backend listens on.
+
+    No HTTP requests are sent.
+    """
     snapshot = cluster.snapshot
     known = proxies(snapshot, await read_static_files(cluster))
     backends = (one.backend.key for one in routes_of(snapshot, known, {}) if one.backend is not None)
@@ -196,9 +205,13 @@ async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
 
 
 def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
-    """Returns ``access``, or a problem if one-shot tasks did not finish the node's port tests."""
+    """Returns ``access``, which says how a node was inspected, marked as failed if its port tests did not finish.
+
+    This applies only to nodes that are tested by running temporary swarm tasks on them.
+    """
     if access.method is PrivilegeMethod.ONE_SHOT and any(access.node_id in check[:2] for check in measured.untested):
-        return replace(access, method=None, problem="one-shot tasks did not finish its port tests", hint="Try again.")
+        problem = "the temporary diagnostic tasks did not finish the port tests"
+        return replace(access, method=None, problem=problem, hint="Try again.")
     return access
 
 

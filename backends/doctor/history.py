@@ -23,7 +23,7 @@ class Run(Value, frozen=True, kw_only=True):
 
     at: float
     findings: tuple[str, ...] = ()
-    """The message of each network fault that the run found."""
+    """The message of each network problem that the run found."""
 
 
 def load_runs(path: Path | None, snapshot: Snapshot) -> tuple[Run, ...]:

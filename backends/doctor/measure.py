@@ -46,7 +46,7 @@ class Measurements:
     names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
     """DNS answers from a task's resolver, by node ID and task ID."""
     untested: frozenset[PortCheck] = frozenset()
-    """The port tests and pings that one-shot tasks could not finish."""
+    """Port tests and pings that did not finish, on nodes that are tested by running temporary swarm tasks on them."""
 
 
 async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
@@ -62,10 +62,11 @@ async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozense
 
 
 def confirmed(own: Measurements, other: Measurements) -> Measurements:
-    """Returns one round's results, as far as the ``other`` round confirms them.
+    """Combines two rounds of the same connectivity tests, so that only repeated failures are reported.
 
-    A test passes if it passed in either round, and fails if it failed in both. Any other test is untested, and
-    leaves no result at all for its two nodes.
+    A test passes if it passed in either round, and fails if it failed in both. Any other test, such as one that failed
+    once and did not finish the other time, goes into ``untested``. All results between its two nodes are then dropped.
+    The DNS results are taken from ``own``.
     """
     ports = {check: result for check, result in own.port_checks.items() if check in other.port_checks}
     pings = {path: results for path, results in own.pings.items() if path in other.pings}

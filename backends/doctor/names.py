@@ -1,4 +1,4 @@
-"""Finds DNS faults, such as a name that resolves to the wrong address.
+"""Finds DNS problems, such as a name that resolves to the wrong address.
 
 Also finds a service whose settings refer to another service by name, although the two share no network.
 """
@@ -22,7 +22,7 @@ from backends.traffic.unused import is_up
 def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]:
     """Finds DNS names that do not resolve, or that resolve to the wrong address.
 
-    A problem that occurs on several nodes is reported as one fault.
+    A problem that occurs on several nodes is reported only once.
     """
     affected: dict[tuple[FaultCause, str, str], set[str]] = {}
     for (node, task_id), names in measured.names.items():
@@ -66,7 +66,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
     """Checks that a task's DNS lookup of a service name returned that service's addresses.
 
-    Returns (the fault or ``None``, an address or service name for the error message).
+    Returns (the cause of the problem or ``None``, an address or service name for the error message).
     """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next(

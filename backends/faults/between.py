@@ -1,6 +1,7 @@
-"""Rules that trace and doctor share for failed tests between nodes: gossip, VXLAN, encryption and MTU.
+"""Diagnoses failed network tests between two nodes: blocked gossip or VXLAN ports, broken encryption, wrong MTUs.
 
-Each command words its own message. The cause and the fix are decided here.
+The ``trace`` and ``doctor`` commands both use these functions to choose the cause and the fix. Each command writes its
+own message.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ def blocked_cause(port: str) -> FaultCause:
 
 
 def firewall_decision(view: NetworkState, node_id: str, checks: Collection[PortCheck], size: int = 60) -> Decision:
-    """Returns what a node's firewall does with the traffic of those ``checks`` that start or end there."""
+    """Evaluates a node's firewall rules for the port tests in ``checks`` that this node sends or receives.
+
+    Each test is (source node ID, target node ID, port). ``size`` is the packet size in bytes.
+    """
     if node_id not in view.nodes:
         return Decision(FirewallOutcome.UNKNOWN)
     address = view.data_address if all(is_data_port(port) for _, _, port in checks) else view.address
@@ -42,7 +46,11 @@ def firewall_decision(view: NetworkState, node_id: str, checks: Collection[PortC
 
 
 def is_to_blame(decision: Decision, *, arrived: bool) -> bool:
-    """A rule that only may match is blamed if packets ``arrived`` at its node and were dropped there."""
+    """Returns whether a node's firewall should be reported as the cause of a failed port test.
+
+    That is the case if a rule definitely blocks the traffic. A rule that only might block it counts if a fix is known
+    and ``arrived`` is set, which means that the packets reached the node and were dropped there.
+    """
     is_likely = arrived and decision.outcome is FirewallOutcome.MAY_BLOCK and bool(decision.fix)
     return is_likely or decision.outcome is FirewallOutcome.BLOCKS
 
@@ -59,7 +67,11 @@ def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrive
 
 
 def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *ports: str) -> NetworkFault:
-    """Adds to ``fault`` the firewall rule on either node that blocks ``ports`` between them, and its fix."""
+    """Looks for a firewall rule on node ``a`` or ``b`` that blocks ``ports`` between the two nodes.
+
+    Returns the problem report ``fault``, with that rule and a command that opens the ports added if there is such a
+    rule.
+    """
     checks = [(source, target, port) for source, target in ((a, b), (b, a)) for port in ports]
     for id in (b, a):
         decision = firewall_decision(view, id, checks)
@@ -74,9 +86,10 @@ def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *port
 
 
 def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, evidence: str) -> NetworkFault:
-    """Explains why ESP packets arrive but are not decrypted: one of ``nodes`` lacks esp4, or else the keys.
+    """Returns the problem to report when IPsec (ESP) packets arrive at a node but are not decrypted.
 
-    ``fault`` describes the missing keys, and ``evidence`` the failed test.
+    If one of ``nodes`` lacks the ``esp4`` kernel module, reports that, with the failed test described in ``evidence``.
+    Otherwise the keys must be missing: returns ``fault``, which says so, with a Docker restart as its fix.
     """
     return missing_module(view, nodes, "esp4", "encrypted networks do not work there", evidence) or replace(
         fault, fix="systemctl restart docker"
@@ -95,10 +108,11 @@ def mtu_evidence(view: NetworkState, nodes: Iterable[str]) -> list[str]:
 def with_mtu_fix(
     view: NetworkState, fault: NetworkFault, nodes: Collection[str], network: Network | None, lost: int, passed: int
 ) -> NetworkFault:
-    """Adds the fix for packets of ``lost`` bytes that get lost between ``nodes``, if there is one.
+    """Adds a fix, if there is one, to the report of an MTU problem between ``nodes``.
 
-    A node is at fault if its interface is too small for such packets, and smaller than another's. Otherwise the fix
-    replaces the overlay ``network`` with one that has an MTU of ``passed``.
+    Packets of ``lost`` bytes were dropped, and packets of ``passed`` bytes got through. If one node's interface has a
+    smaller MTU than another's, and is too small for the lost packets, the fix raises that MTU. Otherwise the fix
+    replaces the overlay ``network`` with a copy whose MTU is ``passed``.
     """
     links = {id: link for id in nodes if (link := view.uplink(id))}
     least = min(links, key=lambda id: links[id].mtu, default=None)

@@ -6,12 +6,19 @@ from backends import quoting
 
 
 def in_netns(enter: str, command: str) -> str:
-    """``enter`` is an ``nsenter`` command line. ``command`` may consist of several commands."""
+    """Returns a shell line that runs ``command`` in a network namespace.
+
+    ``enter`` is the ``nsenter`` command line for that namespace. ``command`` may be several commands joined by ``;`` or
+    ``&&``.
+    """
     if "; " in command or " && " in command:
         return f"{enter} {quoting.shell_for(command)} -ec {quoting.quote(command)}"
     return f"{enter} {command}"
 
 
 def in_overlay(network_id: str, command: str) -> str:
-    """The name of an overlay network's namespace ends with the start of its ID."""
+    """Returns a shell line that runs ``command`` in the network namespace of an overlay network.
+
+    Docker names that namespace ``<number>-<first 10 characters of the network ID>``, so a glob finds it.
+    """
     return in_netns(f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network_id[:10])})", command)

@@ -108,7 +108,7 @@ class NetworkFault:
     message: str
     where: FaultLocation = FaultLocation()
     fix: str = ""
-    """Shell command that fixes the fault; empty if there is none. One that only shows something is evidence."""
+    """Shell command that fixes the problem; empty if there is none. Read-only commands belong in ``evidence``."""
     fix_on: str = ""
     """Name of the node on which to run ``fix``; empty for a manager."""
     evidence: tuple[str, ...] = ()
@@ -117,7 +117,7 @@ class NetworkFault:
     address: str = ""
     """Address of the affected container; empty if all containers are affected."""
     fix_warning: str = ""
-    """A sentence on a side effect of ``fix``, for its plan."""
+    """Warning about a side effect of ``fix``, shown before the user confirms it."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", redacted_text(self.message))
@@ -132,13 +132,19 @@ class NetworkFault:
 
 
 def see(command: str, node: str = "") -> str:
-    """Returns a line of evidence with a command that shows more. ``node`` is empty for a manager."""
+    """Returns a hint that suggests a diagnostic command, such as ``to see more, on worker1: ip route``.
+
+    Leave ``node`` empty for a command that can run on any manager.
+    """
     return f"to see more{f', on {node}' if node else ''}: {command}"
 
 
 def node_fault(
     cause: FaultCause, node: str, message: str, fix: str, *evidence: str, network: str = "", address: str = ""
 ) -> NetworkFault:
-    """Returns a fault that is on ``node`` and is fixed there. ``network`` is the ID of the only affected network."""
+    """Builds the report of a network problem on ``node``, whose ``fix`` command must run on that same node.
+
+    If only one network is affected, ``network`` is its ID.
+    """
     networks = frozenset(filter(None, (network,)))
     return NetworkFault(cause, message, FaultLocation(node), fix, node, evidence, networks, address)

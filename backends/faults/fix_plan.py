@@ -1,4 +1,7 @@
-"""Decides how the fix of a network fault can be run, and says what is known of its effect."""
+"""Prepares to run the command that fixes a diagnosed network problem.
+
+Decides whether the command goes through the Docker API or a root shell on a node, and describes its side effects.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from backends.model import Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
 
-#: Words that stand for a value that only the user knows.
+#: Placeholders in a suggested command, which the user has to replace with real values.
 _PLACEHOLDER = re.compile(
     r"(?<![\w./-])(?:ADDRESS|ANOTHER|CONTAINER|DOMAIN|HOST|IMAGE|INTERFACE|MANAGER|NAME|NETWORK|NODE|PORT|SERVICE"
     r"|SUBNET|TOKEN)(?![\w=.]|-\D)"
@@ -24,11 +27,11 @@ _PLACEHOLDER = re.compile(
 _RESTARTS_ENGINE = re.compile(r"systemctl (?:restart|stop) (?:docker|containerd)\b|service docker (?:restart|stop)\b")
 _UNTIL_REBOOT = "It lasts until the node reboots."
 _UNTIL_RELOAD = "A reload or reboot undoes this, unless you change the saved rules too."
-#: What is known of a command, by its start. The first match counts.
+#: (regex for the start of a command, description of the command's effect). The first match is used.
 _EFFECTS = (
     (
         r"nft -as list |tr -d |grep -Fxe ",
-        "Checks that the handle still belongs to that rule. If not, it is not deleted.",
+        "Checks that the nftables handle still identifies the same rule. If not, no rule is deleted.",
     ),
     (r"(?:ip6?|eb|arp)tables[\w-]* .*-D |nft delete ", f"Deletes a firewall rule from the kernel. {_UNTIL_RELOAD}"),
     (r"(?:ip6?|eb|arp)tables|nft ", f"Changes the firewall rules in the kernel. {_UNTIL_RELOAD}"),
@@ -40,14 +43,14 @@ _EFFECTS = (
     (r"ip link set .* mtu ", f"Changes an interface's MTU, which may take it down for a moment. {_UNTIL_REBOOT}"),
     (r"(?:ip(?: -6)? link|bridge link|ethtool) ", f"Changes an interface. {_UNTIL_REBOOT}"),
     (r"ip(?: -6)? (?:route|rule) ", f"Changes the routing, for other connections too. {_UNTIL_REBOOT}"),
-    (r"ip(?: -6)? neigh |bridge fdb ", "Changes the kernel's record of where an address is."),
-    (r"ip xfrm policy delete ", "Deletes an IPsec policy. The packets that it stopped then pass."),
+    (r"ip(?: -6)? neigh |bridge fdb ", "Changes a neighbour (ARP) entry or a bridge FDB entry."),
+    (r"ip xfrm policy delete ", "Deletes an IPsec policy. Packets that it blocked are then allowed."),
     (r"ip address add ", f"Adds an IP address to an interface. {_UNTIL_REBOOT}"),
     (r"ip address del ", "Removes an IP address. Connections that use it break."),
-    (r"conntrack -D ", "Deletes connection tracking entries. The next packet of each flow is routed anew."),
+    (r"conntrack -D ", "Deletes conntrack entries. The next packet of each flow is treated as a new connection."),
     (r"tc ", f"Changes an interface's traffic control. {_UNTIL_REBOOT}"),
     (r"docker exec ", "Runs in the container. The change is lost when the container is replaced."),
-    (r"docker unpause |(?:docker |p)?kill .*CONT", "Lets stopped processes continue."),
+    (r"docker unpause |(?:docker |p)?kill .*CONT", "Resumes paused or suspended processes."),
 )
 
 
@@ -60,7 +63,7 @@ class DockerFix:
 
 @dataclass(frozen=True, slots=True)
 class IncompleteFix:
-    """A docker command that the user has to complete."""
+    """A suggested docker command with placeholders, such as ``PORT``, that the user has to fill in."""
 
     line: str
     placeholders: tuple[str, ...]
@@ -82,7 +85,10 @@ class ShellFix:
 
 
 def plan_fix(fault: NetworkFault, snapshot: Snapshot) -> DockerFix | IncompleteFix | ShellFix | str:
-    """Returns how to run the fix of ``fault``, or the reason why dnet-tui cannot run it."""
+    """Decides how to run ``fault.fix``, the shell command that repairs a network problem.
+
+    Returns an error message if dnet-tui cannot run the command.
+    """
     if not fault.fix:
         return "there is no command that fixes this"
     try:
@@ -92,27 +98,29 @@ def plan_fix(fault: NetworkFault, snapshot: Snapshot) -> DockerFix | IncompleteF
     is_docker = all(one.startswith("docker ") for one in commands)
     node_id = _node_id(snapshot, fault.fix_on) if fault.fix_on else snapshot.node_id
     if node_id is None:
-        return f"the fix is for {fault.fix_on}, not for one known node: copy it, and run it there"
+        return f"the fix must run on {fault.fix_on}, which is not a single known node: copy it and run it there"
     node = relations(snapshot).node_names.get(node_id, "this machine")
     requests = _requests(fault.fix, node_id if fault.fix_on else "", snapshot) if is_docker else ()
-    # The quoted arguments of other programs are outside text, such as the comment of a firewall rule.
+    # Quoted arguments of non-docker commands may hold any text, such as a firewall rule's comment, so they are not
+    # searched for placeholders.
     if placeholders := _placeholders([fault.fix] if is_docker else commands, snapshot):
         if is_docker and len(commands) == 1 and (requests or not fault.fix_on):
             return IncompleteFix(render(requests[0]) if requests and requests[0].node else fault.fix, placeholders)
-        return f"the fix needs a value for {listing(placeholders)}: copy it, and complete it"
+        return f"the fix needs a value for {listing(placeholders)}: copy it and fill that in"
     if requests:
         return DockerFix(requests)
     if not fault.fix_on and not is_docker:
-        return "the fix does not say on which node it belongs: copy it, and run it there"
+        return "the node for this fix is not known: copy the fix and run it on the affected node"
     return _shell_fix(
         ShellFix(fault.fix, node_id, node, warnings=tuple(filter(None, [fault.fix_warning]))), commands, snapshot
     )
 
 
 def _commands(text: str) -> list[str]:
-    """Splits a shell line into its commands, for describing them. Raises ``ValueError``.
+    """Splits a shell line into its commands, so that the effect of each can be described to the user.
 
-    The ``nsenter`` in front of a command is left out. An argument with spaces, such as a comment, becomes ``…``.
+    An ``nsenter`` prefix is removed, and an argument that contains spaces, such as a comment, is replaced by ``…``.
+    Raises ``ValueError`` if the line is not valid shell syntax.
     """
     lexer = shlex.shlex(re.sub(r"\$\([^()]*\)", "…", text), posix=True, punctuation_chars=";&|<>")
     lexer.whitespace_split, lexer.commenters = True, ""
@@ -140,7 +148,7 @@ def _placeholders(commands: list[str], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def _requests(text: str, node_id: str, snapshot: Snapshot) -> tuple[Request, ...]:
-    """Returns the docker commands in ``text``, if dnet-tui knows them all."""
+    """Parses the docker commands in ``text``. Returns an empty tuple if dnet-tui does not support one of them."""
     lines = separate_commands(text)
     parsed = [parse_line(line) for line in lines] if isinstance(lines, tuple) else []
     requests = [one for one in parsed if isinstance(one, Request)]

@@ -1,4 +1,4 @@
-"""Runs the fix of a network fault as root on its node, and records it in the journal."""
+"""Runs the command that fixes a network problem, as root on a node, and records it in dnet-tui's change journal."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from backends.redaction import redacted_text
 
 #: Seconds that a fix may take. Restarting an engine waits for its containers to stop.
 TIME_LIMIT = 120.0
-#: Bytes that are kept from the end of the output, and characters of those that go into the journal.
+#: How much of the end of a command's output is kept: bytes for display, and characters for the journal.
 _MAX_OUTPUT, _MAX_JOURNALED = 16_000, 1000
 #: Seconds for a restarted engine to respond again.
 _ENGINE_TIME = 60.0
-#: Seconds to wait for new listings.
+#: Seconds to wait for the lists of tasks, networks and containers to reload.
 _LISTING_TIME = 3.0
 
 
@@ -69,9 +69,10 @@ def entry_for(changer: Changer, fix: ShellFix) -> JournalEntry:
 
 
 async def run_fix(changer: Changer, fix: ShellFix, method: PrivilegeMethod) -> FixResult:
-    """Runs ``fix`` once, with root obtained by ``method``.
+    """Runs a repair command as root on its node, and records it in the change journal.
 
-    Raises ``ReadOnly``, or ``OSError`` if the journal cannot be written. Nothing has run in both cases.
+    ``method`` is how to become root. Raises ``ReadOnly`` if changes are disabled, or ``OSError`` if the journal cannot
+    be written. In both cases the command has not run.
     """
     changer.require_writable()
     entry, started = entry_for(changer, fix), time.monotonic()
@@ -102,11 +103,11 @@ async def _execute(cluster: Cluster, fix: ShellFix, method: PrivilegeMethod) -> 
                 output = (output + chunk)[-_MAX_OUTPUT:]
             code = await shell.wait()
     except TimeoutError:
-        problem = f"no end within {TIME_LIMIT:g} s" + (", and it may still be running" if started else "")
+        problem = f"it timed out after {TIME_LIMIT:g} s" + (", and it may still be running" if started else "")
     except BackendError as error:
         problem = str(error).rstrip(".")
     if code is not None and (code < 0 or (fix.stops_engine and code in (137, 143))):
-        code, problem = None, "its connection ended before it did"
+        code, problem = None, "the connection was lost before the command finished"
     return FixResult(fix, code, redacted_text(output.decode("utf-8", "replace")).strip(), problem, started)
 
 
@@ -125,7 +126,10 @@ async def engine_is_back(cluster: Cluster, node_id: str) -> None:
 
 
 async def reloaded(cluster: Cluster) -> None:
-    """Lists the tasks, networks and containers again, so that the next trace sees what a fix has changed."""
+    """Reloads the tasks, networks and containers, so that the next connectivity test sees what a fix has changed.
+
+    Waits at most ``_LISTING_TIME`` seconds for the new data.
+    """
 
     def listings() -> set[tuple[object, float]]:
         snapshot = cluster.snapshot

@@ -1,4 +1,4 @@
-"""Builds the fix for a network whose subnet or MTU is wrong: Docker cannot change either."""
+"""Builds the commands that replace a network whose subnet or MTU is wrong, since Docker cannot change either."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
-#: Number of services and containers up to which a fix moves them all.
+#: Maximum number of services and containers that a fix moves to a new network.
 _MAX_MOVED = 8
 #: Swarm allocates this option itself.
 _VXLAN_ID = "com.docker.network.driver.overlay.vxlanid_list"
@@ -21,7 +21,7 @@ COMPOSE_SERVICE = "com.docker.compose.service"
 
 
 def unused_name(snapshot: Snapshot, name: str) -> str:
-    """Returns ``name``, with a number appended if a network has it."""
+    """Returns a network name that is not in use: ``name`` itself, or else ``name-2``, ``name-3`` and so on."""
     taken = {network.name for network in snapshot.networks.values()}
     return next(one for number in count(1) if (one := name if number == 1 else f"{name}-{number}") not in taken)
 
@@ -29,9 +29,10 @@ def unused_name(snapshot: Snapshot, name: str) -> str:
 def with_move(
     fault: NetworkFault, snapshot: Snapshot, network: Network, subnet: str = "", option: tuple[str, str] | None = None
 ) -> NetworkFault:
-    """Adds the fix that creates a copy of ``network`` with another subnet or option, and moves everything to it.
+    """Adds a fix to the problem report ``fault``: replace ``network`` with a copy that has another subnet or option.
 
-    If that takes more than one node or too many commands, adds advice instead.
+    The fix creates the copy and moves all services and containers to it. If that would need commands on several nodes,
+    or too many commands, only a hint is added. Docker's built-in networks get neither.
     """
     index, name = relations(snapshot), unused_name(snapshot, network.name)
     options = {key: value for key, value in network.options.items() if key not in (_VXLAN_ID, _BRIDGE_NAME)}
@@ -78,5 +79,5 @@ def _moves(snapshot: Snapshot, old: Network, new: str) -> Iterator[str]:
             flags = (word for alias in names for word in ("--alias", alias))
             yield command_line("docker network connect", *flags, new, container.name)
             yield command_line("docker network disconnect", old.name, container.name)
-    if not old.is_swarm:  # its node keeps a route to its subnet
+    if not old.is_swarm:  # otherwise the node would keep its route to the old subnet
         yield command_line("docker network rm", old.name)

@@ -1,4 +1,4 @@
-"""The rules that trace and doctor share for a DNS answer that is missing, unexpected or stale."""
+"""Diagnoses missing, unexpected and stale DNS answers. Used by both the ``trace`` and ``doctor`` commands."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ from backends.state.wording import listing
 def unexpected_address(
     view: NetworkState, address: str, networks: Iterable[Network]
 ) -> tuple[FaultCause, Service | None]:
-    """Returns why a name resolves to ``address``, and the service that has this address, if any.
+    """Classifies an IP address that a DNS lookup returned unexpectedly. Returns (cause, service that has the address).
 
-    The address is outside ``networks``, belongs to a service that uses the same name, or belongs to no task any more.
+    The cause is ``FOREIGN_NAME`` if the address is outside ``networks``, ``AMBIGUOUS_NAME`` if a service has the
+    address, and otherwise ``STALE_ENDPOINT``.
     """
     ip = ip_address(address)
     within = [one for one in networks if any((subnet := read(text)) and ip in subnet for text in one.subnets)]
@@ -31,9 +32,10 @@ def unexpected_address(
 
 
 def unlisted_owner(view: NetworkState, service: Service, address: str) -> str:
-    """Describes a standalone container that has, or may have, an ``address`` in the DNS records of ``service``.
+    """Checks whether an unexpected ``address`` in a service's DNS records may belong to a standalone container.
 
-    The swarm does not list the addresses of such containers. Returns an empty string if the record is stale.
+    The managers do not list the addresses of such containers, so the nodes are searched. Returns text for a message:
+    the address, and the container's node if it was found. Returns an empty string if the DNS record is simply stale.
     """
     for id, node in view.nodes.items():
         if any(own == address and not namespace.startswith("lb_") for namespace, own, _ in node.held):
@@ -43,9 +45,10 @@ def unlisted_owner(view: NetworkState, service: Service, address: str) -> str:
 
 
 def with_missing_record_fix(view: NetworkState, fault: NetworkFault, service: Service, node_id: str) -> NetworkFault:
-    """Adds the fix for a running service whose name does not resolve on the node ``node_id``.
+    """Adds a fix to the report that a running service's name does not resolve on the node ``node_id``.
 
-    Gossip brings a task's name and its neighbour entry together. A node that has neither may only be catching up.
+    Gossip delivers a task's DNS record together with its ARP entry. If the node lacks the ARP entry too, gossip may
+    just be late, so the report advises testing again instead.
     """
     fix = command_line("docker service update --force", service.name)
     unheard = {
@@ -57,17 +60,19 @@ def with_missing_record_fix(view: NetworkState, fault: NetworkFault, service: Se
     }
     if not unheard:
         return replace(fault, fix=fix)
-    message = f"{fault.message} Gossip from {listing(sorted(unheard))} has not told {view.name(node_id)} of it yet."
-    advice = ("gossip can take a minute to catch up after an interruption: test again", f"if it stays so, run {fix}")
+    senders = listing(sorted(unheard))
+    message = f"{fault.message} {view.name(node_id)} has not yet received the DNS record from {senders} by gossip."
+    advice = ("gossip can take a minute to catch up after an interruption: test again", f"if it persists, run {fix}")
     return replace(fault, message=message, evidence=(*fault.evidence, *advice))
 
 
 def with_stale_record_fix(
     view: NetworkState, fault: NetworkFault, service: Service, addresses: Collection[str], node_id: str
 ) -> NetworkFault:
-    """Adds the fix for ``addresses`` that the node ``node_id`` still has in DNS or IPVS, although no task has them.
+    """Adds a fix to the report that node ``node_id`` still has the ``addresses`` of old tasks in DNS or IPVS.
 
-    Replacing the tasks leaves such a record alone. It goes with the engine that announced it, which ran its task.
+    Redeploying the service does not remove such records. They disappear when the engine that announced them is
+    restarted, so the fix restarts Docker on the node that ran the old task.
     """
     tasks = relations(view.snapshot).tasks_of(service.id)
     announcers = (
@@ -77,7 +82,7 @@ def with_stale_record_fix(
         if any(text.partition("/")[0] in addresses for one in task.networks for text in one.addresses)
     )
     announcer, name = view.name(next(announcers, node_id)), view.name(node_id)
-    advice = f"{announcer} ran that task; if the record outlasts the fix, restart Docker on {name} too"
+    advice = f"{announcer} ran that task; if the record remains after the fix, restart Docker on {name} too"
     if announcer == name:
         advice = "if the record comes back, another node still announces it: restart Docker there"
     return replace(fault, fix="systemctl restart docker", fix_on=announcer, evidence=(*fault.evidence, advice))

@@ -56,7 +56,10 @@ def _fault(cause: FaultCause, network: Network, message: str, *evidence: str, no
 def to_free_subnet(
     view: NetworkState, fault: NetworkFault, network: Network, *, avoid: str = "", longest: int = 32
 ) -> NetworkFault:
-    """Adds the fix that moves a network to a free subnet, without the address ``avoid`` and at least a ``/longest``."""
+    """Adds a fix to the problem report ``fault``: recreate ``network`` on an unused subnet.
+
+    The new subnet does not contain the address ``avoid``, and its prefix length is at most ``longest``.
+    """
     ranges = [(base, min(length, longest)) for base, length in pools(view.snapshot, network.is_swarm)]
     free = free_subnets(used_subnets(view.snapshot, _routes(view)), ranges)
     subnet = next((one for one in free if not within(avoid, one)), "")

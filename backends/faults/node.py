@@ -65,7 +65,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         yield from _stale_ports(view, node_id, chains)
         yield from _taken_ports(view, node_id, node)
         for link in node.interfaces:
-            # The other end has no owner while a container starts or stops.
+            # While a container starts or stops, its veth is detached and the peer is in no namespace. That is normal.
             held = any(peer == link.index for _, _, peer in node.held)
             if _DOCKER_VETH.fullmatch(link.name) and not link.master and held:
                 bridge, address = _bridge(node, link)
@@ -77,7 +77,10 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def _with_blocked_heartbeats(view: NetworkState, node_id: str, fault: NetworkFault) -> NetworkFault:
-    """Adds the rule and its fix if a firewall keeps a node that is down from the managers' port."""
+    """Checks whether a node is down because a firewall blocks its connection to the managers (port 2377).
+
+    Returns the problem report ``fault``, with the blocking rule and a fix added if there is such a rule.
+    """
     own = view.address(node_id)
     managers = {
         one.id: f"{manager_port(one)} tcp" for one in view.snapshot.nodes.values() if one.manager and one.id != node_id
@@ -109,7 +112,7 @@ def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> t
 def missing_module(
     view: NetworkState, nodes: Iterable[str], module: str, effect: str, evidence: str
 ) -> NetworkFault | None:
-    """Returns a fault if any of ``nodes`` is known to lack a kernel module."""
+    """Returns a problem report if any of ``nodes`` is known to lack the kernel module ``module``."""
     lacking = sorted(view.name(id) for id in nodes if id in view.nodes and module in view.nodes[id].missing)
     if not lacking:
         return None
@@ -139,7 +142,7 @@ def _missing_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) ->
     node, snapshot = view.nodes[node_id], view.snapshot
     engine = snapshot.engines.get(node_id) or (snapshot.engine if node_id in ("", snapshot.node_id) else None)
     backend = engine.firewall if engine is not None else ""
-    # Docker's rules may be in what was not read. firewalld's own table never has them.
+    # Docker's rules may be in a table that could not be read, unless that is firewalld's own table or ebtables.
     is_partial = any("table inet " not in text and "ebtables" not in text for text in node.firewall.unread)
     if is_partial or node.firewall.iptables_off or any(chain.table == _DOCKER_TABLE for chain in chains):
         return []
@@ -200,7 +203,7 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
         show = command_line("ss -lnp sport =", f":{listener.port}")
         yield NetworkFault(FaultCause.PORT_CLASH, message, FaultLocation(name), evidence=(show,))
     for link in node.interfaces:
-        # An interface that is down binds no port. Docker creates its own here and moves them milliseconds later.
+        # An interface that is down binds no port. Docker's own ones are down here until it moves them to an overlay.
         if link.kind == "vxlan" and link.port == data and link.up:
             message = f"{link.name} on {name} also uses UDP {data}, the swarm's overlay port."
             show = command_line("ip -d link show", link.name)

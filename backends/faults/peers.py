@@ -1,4 +1,4 @@
-"""Finds network faults between nodes by examining each node's gossip peers, ARP table and VXLAN table."""
+"""Finds network problems between nodes by examining each node's gossip peers, ARP table and VXLAN table."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _PARTS = {
     "bridge": "its containers there have no connectivity",
     "veth": "the container behind it has no connectivity",
 }
-#: Number of containers up to which a fix restores their entries one by one.
+#: Maximum number of containers whose ARP and forwarding entries a fix repairs individually.
 _MAX_RESTORED = 6
 
 
@@ -108,7 +108,10 @@ def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Networ
 
 
 def _former_address(view: NetworkState, node_id: str, network_id: str) -> str:
-    """Returns the address under which a node lists itself as a peer, if no node has it any more, as after DHCP."""
+    """Returns the old IP address under which a node still lists itself as a gossip peer; ``""`` if there is none.
+
+    This happens when the node's address has changed, for example through DHCP.
+    """
     network, node = view.networks.get((node_id, network_id)), view.nodes.get(node_id)
     peers = {peer.address for peer in network.peers} if network is not None else set()
     if node is None or any(link.has_address(address) for link in node.interfaces for address in peers):
@@ -144,7 +147,7 @@ def _entry_commands(view: NetworkState, network: Network, node_id: str, address:
 
 
 def _cache_flushes(view: NetworkState, network: Network, node_id: str, address: str) -> Iterator[str]:
-    """Yields the commands that make a node's containers and load balancer forget the MAC address of ``address``."""
+    """Yields commands that remove ``address`` from the ARP caches of a node's containers and load balancer."""
     for namespace, own, _ in view.nodes[node_id].held if node_id in view.nodes else ():
         if "-" not in namespace and any(within(own, subnet) for subnet in network.subnets):
             yield command_line("nsenter", f"--net=/run/docker/netns/{namespace}", "ip", "neigh", "flush", "to", address)
@@ -160,7 +163,7 @@ def mac_address(view: NetworkState, network_id: str, node_id: str, address: str)
 def stale_entries(
     view: NetworkState, network: Network, node_id: str, other_id: str, address: str
 ) -> Iterator[NetworkFault]:
-    """Yields a fault if the node ``node_id`` has a missing or wrong ARP or VXLAN entry for a container.
+    """Reports a problem if node ``node_id`` has a missing or wrong ARP or VXLAN forwarding entry for a container.
 
     The container runs on a different node, ``other_id``. Its IP on ``network`` is ``address``.
     """

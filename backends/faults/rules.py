@@ -1,4 +1,4 @@
-"""Runs the passive checks for network faults: those that read the nodes' state and send no packets."""
+"""Runs the passive checks for network problems: those that read the nodes' state and send no packets."""
 
 from __future__ import annotations
 
@@ -8,6 +8,6 @@ from backends.faults.view import NetworkState
 
 
 def faults(view: NetworkState) -> tuple[NetworkFault, ...]:
-    """Returns all network faults that can be detected without sending packets. Duplicates are removed."""
+    """Returns all network problems that can be detected without sending packets. Duplicates are removed."""
     rules = (node.faults, peers.faults, virtual.faults, networks.faults)
     return tuple(dict.fromkeys(fault for rule in rules for fault in rule(view)))

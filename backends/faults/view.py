@@ -22,7 +22,7 @@ _Response = TypeVar("_Response")
 Probes: TypeAlias = NodeProbePool | OneShotProbes
 #: Seconds an engine on a responsive node has to inspect a network before it counts as hung.
 _ENGINE_TIMEOUT = 8.0
-#: The same timeout for a node on which the probe cannot run; its engine is then not reported as hung.
+#: The same timeout for a node whose network state cannot be inspected. Its engine is never reported as hung.
 _ENGINE_TIMEOUT_WITHOUT_PROBE = 4.0
 #: Seconds that a change may take to propagate to all nodes.
 SETTLE_TIME = 10.0
@@ -52,7 +52,10 @@ class NetworkState:
 
     @property
     def one_shot(self) -> frozenset[str]:
-        """The nodes that are examined by one-shot tasks. Their engines are out of reach."""
+        """IDs of the nodes that dnet-tui has no connection to, and inspects by running temporary swarm tasks on them.
+
+        The Docker API of these nodes cannot be queried.
+        """
         return frozenset(id for id, one in self.access.items() if one.method is PrivilegeMethod.ONE_SHOT)
 
     def name(self, node_id: str) -> str:
@@ -77,9 +80,10 @@ class NetworkState:
         return next((address for address in own if address in peer_addresses), advertised)
 
     def data_address(self, node_id: str) -> str:
-        """Returns the address at which a node gets overlay (VXLAN) traffic.
+        """Returns the IP address at which a node receives overlay (VXLAN) traffic.
 
-        No API reports ``--data-path-addr``, so this is the node's address to which the others send most of it.
+        Docker's API does not report ``--data-path-addr``. So this picks, among the node's addresses, the one that
+        appears most often in the other nodes' VXLAN forwarding tables.
         """
         if node_id not in self._data_addresses:
             self._data_addresses[node_id] = self._most_used_address(node_id)
@@ -93,7 +97,7 @@ class NetworkState:
         return used.most_common(1)[0][0] if used else self.address(node_id)
 
     def uplink(self, node_id: str) -> responses.NetInterface | None:
-        """Returns the interface that has a node's address for overlay traffic."""
+        """Returns the network interface on which a node sends and receives overlay (VXLAN) traffic."""
         links, address = self.nodes[node_id].interfaces if node_id in self.nodes else (), self.data_address(node_id)
         return next((link for link in links if link.has_address(address)), None)
 

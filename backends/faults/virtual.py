@@ -1,4 +1,4 @@
-"""Finds faults in the load balancer that forwards a service's virtual IP to its tasks on each node."""
+"""Finds problems in the IPVS load balancers that forward services' virtual IPs to their tasks on each node."""
 
 from __future__ import annotations
 

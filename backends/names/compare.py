@@ -49,8 +49,8 @@ class NameComparison:
     addresses: ExpectedAddresses | None = None
     """The addresses that DNS should return.
 
-    If ``entry`` is on several networks, these are from the one that the answers belong to; if they belong to none, from
-    the first.
+    If the service or container is on several networks, these are its addresses on the network that the DNS answers
+    point to, or else on its first network.
     """
 
 
@@ -58,7 +58,7 @@ class NameComparison:
 class Comparer:
     """Compares the DNS answers that one container received with the addresses that the swarm assigned.
 
-    ``rules`` holds the network faults already found on the nodes. One of them may explain a wrong answer.
+    ``rules`` holds the network problems already found on the nodes. One of them may explain a wrong answer.
     """
 
     view: NetworkState
@@ -97,7 +97,7 @@ class Comparer:
         return NameComparison(entry, state, results, fault, expected)
 
     def _balancer_fault(self, entry: NameEntry, addresses: ExpectedAddresses) -> NetworkFault | None:
-        """Returns a known load balancer fault that keeps the container from reaching a service's virtual IP."""
+        """Returns a known load balancer problem that keeps the container from reaching a service's virtual IP."""
         node = self.view.name(self.endpoint.node_id)
         for fault in self.rules:
             applies = fault.where.node == node and fault.where.target in ("", entry.name)
@@ -182,7 +182,7 @@ class Comparer:
         return NetworkFault(FaultCause.GOSSIP_BLOCKED, message, where, evidence=evidence)
 
     def _diagnose(self, entry: NameEntry, answer: responses.LookupResult) -> NetworkFault:
-        """Returns the network fault that explains an unexpected DNS answer.
+        """Returns the network problem that explains an unexpected DNS answer.
 
         It reuses the checks of ``backends.trace``, which tests connectivity between two containers.
         """

@@ -51,7 +51,10 @@ class DnsReport:
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Returns the service or standalone container that ``key`` belongs to, and its containers for a DNS check."""
+    """Returns the service or standalone container that ``key`` belongs to, and the containers to run DNS lookups in.
+
+    For a service, these are its running replicas, up to ``MAX_REPLICAS``.
+    """
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
         return TraceEnd("it"), ()  # it no longer exists
@@ -126,7 +129,7 @@ async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Coll
     """Returns ``view`` with the tasks of ``services`` fetched again.
 
     Docker emits no events for tasks, so the known tasks may be out of date. A task that was just replaced would then be
-    reported as a DNS fault.
+    reported as a DNS problem.
     """
     try:
         tasks = await cluster.engine.list(Kind.TASK, {"service": tuple(services)})

@@ -1,4 +1,4 @@
-"""Finds mistakes in how the ends of a failing connection are attached to their networks."""
+"""Finds problems with how the source and destination containers of a failed connection are attached to networks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,11 @@ _SHARED = "container:"
 
 
 def fault(pair: Pair) -> NetworkFault | None:
-    """Returns what cuts the source or the target off from every peer."""
+    """Checks whether a connection failed because one of its two containers is cut off from the network altogether.
+
+    For example, the container has lost its interface, or has a duplicate macvlan address. Returns the problem, or
+    ``None``.
+    """
     return None if pair.works else next(filter(None, _faults(pair)), None)
 
 
@@ -36,7 +40,7 @@ def _networks(pair: Pair, end: TraceEndpoint) -> list[Network]:
 
 
 def _is_on_lan_path(pair: Pair, end: TraceEndpoint) -> bool:
-    """Returns whether the connection uses a macvlan or ipvlan interface of ``end``."""
+    """Returns whether the tested connection uses a macvlan or ipvlan interface of the container ``end``."""
     route, inside = pair.evidence.routes.get((pair.a.name, pair.address)), pair.view.containers.get(end.id)
     links = [link for link in (inside.interfaces if inside is not None else ()) if link.kind in LAN_DRIVERS]
     is_sent = end is pair.a and route is not None and any(link.name == route.interface for link in links)
@@ -44,7 +48,11 @@ def _is_on_lan_path(pair: Pair, end: TraceEndpoint) -> bool:
 
 
 def _lost_interface(pair: Pair, source: TraceEndpoint, network: Network) -> NetworkFault | None:
-    """Returns a fault if the source has no route, or the wrong one, because its address on ``network`` is gone."""
+    """Reports a problem if the ``source`` container has lost its IP address on ``network``.
+
+    The loss is reported only if it explains the failed connection: the container has no route to the destination, or
+    the destination is on that network.
+    """
     inside, address = pair.view.containers.get(source.id), source.addresses[network.id]
     if inside is None or not inside.interfaces or any(link.has_address(address) for link in inside.interfaces):
         return None
@@ -57,7 +65,10 @@ def _lost_interface(pair: Pair, source: TraceEndpoint, network: Network) -> Netw
 
 
 def unpublishable(pair: Pair, backend: TraceEndpoint) -> NetworkFault | None:
-    """Returns a fault if ``backend`` is only on networks from which Docker publishes no ports."""
+    """Reports a problem if the container ``backend`` is only on internal, macvlan or ipvlan networks.
+
+    Docker does not publish ports for such a container.
+    """
     networks = _networks(pair, backend)
     if not networks or not all(one.internal or one.driver in LAN_DRIVERS for one in networks):
         return None
@@ -68,14 +79,17 @@ def unpublishable(pair: Pair, backend: TraceEndpoint) -> NetworkFault | None:
 
 
 def _duplicate(pair: Pair, end: TraceEndpoint, network: Network) -> NetworkFault | None:
-    """Each node assigns the addresses of a macvlan or ipvlan network by itself."""
+    """Reports a problem if a container on another node has the same macvlan or ipvlan address as ``end``.
+
+    This can happen because each node assigns the addresses of such a network independently.
+    """
     address, networks = end.addresses[network.id], pair.snapshot.networks
     for other in pair.snapshot.containers.values():
         for attached in other.networks if other.node_id != end.node_id and other.state in RUNNING else ():
             driver = networks[attached.network_id].driver if attached.network_id in networks else ""
             if driver in LAN_DRIVERS and address in (text.partition("/")[0] for text in (attached.ipv4, attached.ipv6)):
                 ends = f"{end.name} on {pair.node(end)} and {other.name} on {pair.view.name(other.node_id)}"
-                hint = f"each node assigns the addresses of {network.name} by itself: give each its own --ip-range"
+                hint = f"each node assigns addresses on {network.name} independently: give each node its own --ip-range"
                 return pair.fault(
                     FaultCause.DUPLICATE_ADDRESS, f"{ends} have the same address, {address}.", "", "", hint
                 )
@@ -83,13 +97,17 @@ def _duplicate(pair: Pair, end: TraceEndpoint, network: Network) -> NetworkFault
 
 
 def sharers(snapshot: Snapshot, container_id: str) -> list[Container]:
-    """Returns the running containers that were started in the network namespace of another."""
+    """Returns the running containers that were started with ``--network container:<container_id>``."""
     mode = _SHARED + container_id
     return [one for one in snapshot.containers.values() if one.network_mode == mode and one.state in RUNNING]
 
 
 def _left_behind(pair: Pair, container: Container) -> NetworkFault | None:
-    """A container keeps the namespace that it has joined, also when its owner stops and takes the interfaces away."""
+    """Reports a problem if a container started with ``--network container:OTHER`` has lost its network.
+
+    When OTHER stops or restarts, Docker removes the interfaces from the shared namespace. ``container`` stays in that
+    namespace, with only a loopback interface.
+    """
     inside, owner = pair.view.containers.get(container.id), container.network_mode.removeprefix(_SHARED)
     if not container.network_mode.startswith(_SHARED) or inside is None or not inside.interfaces:
         return None
@@ -98,20 +116,25 @@ def _left_behind(pair: Pair, container: Container) -> NetworkFault | None:
         return None
     if current is not None and current.network_mode == "none":
         return None
-    message, fix, hint = f"{container.name} has no network: it shared that of a container that was removed.", "", ""
+    message, fix, hint = f"{container.name} has no network: the container whose network it shared was removed.", "", ""
     if current is None:
-        hint = f"create {container.name} again, as with docker compose up --force-recreate"
+        hint = f"recreate {container.name}, for example with docker compose up --force-recreate"
     else:
         is_running = current.state in RUNNING
         change = "was restarted" if is_running else "has stopped"
-        message = f"{container.name} has no network: it shares that of {current.name}, which {change}."
+        message = f"{container.name} has no network: it shares the network of {current.name}, which {change}."
         start = () if is_running else (command_line("docker start", current.name),)
         fix = "; ".join((*start, command_line("docker restart", container.name)))
-    return pair.fault(FaultCause.INTERFACE_DOWN, message, fix, node, "it is left in the old namespace", hint, node=node)
+    why = "it is still in the old network namespace"
+    return pair.fault(FaultCause.INTERFACE_DOWN, message, fix, node, why, hint, node=node)
 
 
 def lost_listener(pair: Pair) -> NetworkFault | None:
-    """Returns a fault if the port's listener is in a container that no longer shares the target's namespace."""
+    """Reports a problem if the tested port is served by a sidecar that has lost the destination's network.
+
+    The sidecar was started with ``--network container:DESTINATION``. After the destination container restarts, the
+    sidecar keeps listening in the old network namespace, where nothing can reach it.
+    """
     for container in sharers(pair.snapshot, pair.b.id) if pair.b is not None else ():
         inside = pair.view.containers.get(container.id)
         listens = inside is not None and any(
@@ -127,7 +150,10 @@ def _is_attached(container: Container, network: Network) -> bool:
 
 
 def covering_subnet(pair: Pair, address: str) -> NetworkFault | None:
-    """Returns a fault if one of the source's Docker networks covers ``address``, which belongs to another machine."""
+    """Reports a problem if the external ``address`` lies in the subnet of one of the source container's networks.
+
+    Packets to that address then stay on the Docker network and never reach the external machine.
+    """
     for network in _networks(pair, pair.a):
         is_gateway = any(config.gateway == address for config in network.ipam.configs)
         is_own_node = network.driver == "bridge" and (is_gateway or (pair.b is not None and not pair.cross_node))
@@ -146,7 +172,7 @@ def covering_subnet(pair: Pair, address: str) -> NetworkFault | None:
             if stopped:
                 hint = f"it may be the fixed address of a stopped container: {listing(stopped, 4)}"
                 return pair.fault(FaultCause.SUBNET_OVERLAP, message, "", "", hint)
-            hint = "check the address first: the fix helps only if it is another machine's"
+            hint = "check the address first: the fix helps only if the address belongs to another machine"
             fault = pair.fault(FaultCause.SUBNET_OVERLAP, message, "", "", hint)
             return to_free_subnet(pair.view, fault, network, avoid=address)
     return None

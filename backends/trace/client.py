@@ -89,7 +89,7 @@ def _live_addresses(pair: Pair) -> set[str]:
 
 
 def _idle(pair: Pair) -> Iterator[NetworkFault]:
-    """Yields a network fault if the IPVS load balancer dropped idle connections that the client still has open."""
+    """Reports a problem if the IPVS load balancer dropped idle connections that the client still has open."""
     for network in pair.networks:
         balancer = pair.view.balancers.get((pair.a.node_id, network.id))
         if balancer is None or not balancer.has_ipvs:
@@ -112,7 +112,10 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _variables(pair: Pair) -> dict[str, tuple[str, str]]:
-    """Returns the client's environment variables by their lower-case name, which most programs prefer."""
+    """Returns the client container's environment variables as ``{lower-case name: (name, value)}``.
+
+    If both ``http_proxy`` and ``HTTP_PROXY`` are set, the lower-case one wins, as it does in most programs.
+    """
     return {key.lower(): (key, value) for key, value in sorted(pair.view.containers[pair.a.id].environment.items())}
 
 
@@ -121,7 +124,11 @@ def _exceptions(pair: Pair) -> list[str]:
 
 
 def _proxy_for(pair: Pair, name: str) -> tuple[str, str] | None:
-    """Returns the variable, such as ``HTTP_PROXY``, that sends the client's requests for ``name`` to a proxy."""
+    """Returns the environment variable, such as ``HTTP_PROXY``, that sends the client's requests for ``name`` to a
+    proxy.
+
+    The result is (variable name, value), or ``None`` if the client connects directly.
+    """
     variables, rules = _variables(pair), _exceptions(pair)
     proxy = variables.get("https_proxy" if pair.port in (443, 8443) else "http_proxy") or variables.get("all_proxy")
     if pair.port in _NO_HTTP or pair.evidence.protocol != "tcp" or not proxy or not proxy[1] or "*" in rules:
@@ -131,18 +138,22 @@ def _proxy_for(pair: Pair, name: str) -> tuple[str, str] | None:
 
 
 def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
-    """Yields a fault if the client's requests for ``name`` go to a proxy that cannot serve them."""
+    """Reports a problem if ``HTTP_PROXY`` or a similar variable breaks the client's requests for the host ``name``.
+
+    Either the proxy address is localhost and nothing listens there, or ``name`` is a Docker name that is missing from
+    ``NO_PROXY``.
+    """
     if (proxy := _proxy_for(pair, name)) is None:
         return
     (key, value), rules = proxy, _exceptions(pair)
     sockets = pair.view.containers[pair.a.id].sockets
     own = re.fullmatch(r"(?:\w+://)?(?:.*@)?(?:localhost|127\.[\d.]+|\[::1\]):(\d{1,5})/?", value)
     if own and not any((one.state, one.port) == ("listening", int(own[1])) for one in sockets):
-        message = f"{key} sends the HTTP requests of {pair.a.name} to port {own[1]} of itself, where nothing listens."
+        message = f"{key} sends the HTTP requests of {pair.a.name} to localhost:{own[1]}, where nothing listens."
         hint = "each container has its own loopback interface: give the proxy's address on the node instead"
         yield pair.fault(FaultCause.HTTP_PROXY, message, "", "", hint, "only programs that use the proxy fail")
     if pair.target.host or pair.target.is_node:
-        return  # that is what a proxy is for
+        return  # using a proxy is normal for destinations outside Docker
     source = pair.evidence.source
     exceptions = ",".join((*filter(None, rules), name))
     # curl and wget disagree on the case of the name.

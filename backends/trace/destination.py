@@ -1,4 +1,7 @@
-"""Decides what a typed name or address means to each replica of a trace's source, by resolving it in there."""
+"""Works out which service, container, node or external host the user means by the destination of a connectivity test.
+
+A name can resolve differently in each replica of the source, so it is looked up inside each of them.
+"""
 
 from __future__ import annotations
 
@@ -38,20 +41,21 @@ _MAX_INSPECTED = 100
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """What one source replica is to be tested against."""
+    """The destination of a connectivity test, as resolved for one replica of the source."""
 
     end: TraceEnd | None = None
-    """``None`` if ``hops`` are already the whole result."""
+    """The service, container, node or host to test; ``None`` if resolving it already gave the final result in ``hops``.
+    """
     hops: tuple[HopOutcome, ...] = ()
-    """Hops that the tests of ``end`` do not cover."""
+    """Results of the steps, such as the DNS lookup, that were already checked while resolving the destination."""
     remarks: tuple[NetworkFault, ...] = ()
 
 
 class DestinationFinder:
-    """Finds the ``Destination`` for ``name``, which is a DNS name or an IP address.
+    """Works out what ``name``, a DNS name or IP address typed by the user, refers to for each source container.
 
-    ``match`` is the object that has this name or ID prefix in dnet-tui, if any. ``ambiguity`` is the error to raise if
-    several have it and the client does not know the name either.
+    ``match`` is the Docker object whose name or ID prefix is ``name``, if there is exactly one. If there are several,
+    ``ambiguity`` is the error message to raise when the container's DNS does not know the name either.
     """
 
     def __init__(
@@ -65,7 +69,10 @@ class DestinationFinder:
         self._aliases: asyncio.Future[None] | None = None
 
     async def find(self, client: TraceEndpoint) -> Destination:
-        """Raises ``LookupError`` with ``ambiguity``."""
+        """Returns what the typed name or address refers to for the container or node ``client``.
+
+        Raises ``LookupError`` if the name does not resolve there and matches several Docker objects.
+        """
         name, match = self._name, self._match
         if is_address(name):
             return await self._at(client, name if "%" in name else str(ip_address(name)))
@@ -83,7 +90,7 @@ class DestinationFinder:
             return Destination(match)
         self._aliases = self._aliases or asyncio.ensure_future(self._read_aliases())
         await self._aliases
-        if visible := self._visible(client):  # it should resolve, and the hops find out why it does not
+        if visible := self._visible(client):  # the name should resolve; the later checks find out why it does not
             return self._of_name(client, [self._best(visible)], visible)
         if self._ambiguity:
             raise LookupError(self._ambiguity)
@@ -97,7 +104,7 @@ class DestinationFinder:
         return [one for one in self._known if client.id and one.network.id in client.addresses]
 
     async def _read_aliases(self) -> None:
-        """Adds the aliases of standalone containers to the snapshot. The engine does not list them."""
+        """Inspects the standalone containers to learn their network aliases, which Docker's container list omits."""
         containers = dict(self._snapshot.containers)
 
         async def read(key: Key) -> None:
@@ -116,7 +123,7 @@ class DestinationFinder:
         self._known = owners.named(self._snapshot, self._name)
 
     def _best(self, names: Sequence[DnsName]) -> Key:
-        """Returns the first object that is running, or else the first."""
+        """Returns the key of the first running service or container in ``names``; the first key if none is running."""
         return next((one.key for one in names if end_of(self._snapshot, one.key).endpoints), names[0].key)
 
     async def _resolved(
@@ -130,12 +137,16 @@ class DestinationFinder:
             return self._of_name(client, keys, visible)
         groups = {owners.group_of(self._snapshot, key) for key in keys}
         if visible and not groups & {owners.group_of(self._snapshot, one.key) for one in visible}:
-            return self._of_name(client, [self._best(visible)], visible)  # something hides Docker's name
+            return self._of_name(client, [self._best(visible)], visible)  # /etc/hosts or external DNS shadows it
         # Docker writes host-gateway as an IPv4 and an IPv6 address. Most containers can use only the first.
         return await self._at(client, min(answer.addresses, key=lambda one: ":" in one), answer)
 
     def _of_name(self, client: TraceEndpoint, keys: Sequence[Key], visible: Sequence[DnsName]) -> Destination:
-        """Returns the destination for a name that Docker's DNS server has for the objects ``keys``."""
+        """Returns the destination to test when Docker's DNS resolves the typed name to the services or containers
+        ``keys``.
+
+        Adds a warning if other objects have the same name, since the user may have meant one of those.
+        """
         snapshot, name = self._snapshot, owners.canonical(self._name)
         group, group_name = min(owners.group_of(snapshot, key) for key in keys)
         members = [key for key in keys if owners.group_of(snapshot, key)[0] == group]
@@ -164,7 +175,10 @@ class DestinationFinder:
     async def _at(
         self, client: TraceEndpoint, address: str, answer: responses.LookupResult | None = None
     ) -> Destination:
-        """Returns the destination for one address: as typed, or from an ``answer`` that is not Docker's own."""
+        """Returns the destination to test for an IP address: the container, service, node or external host that has it.
+
+        Either the user typed the address, or it comes from ``answer``, a lookup in ``/etc/hosts`` or external DNS.
+        """
         outside_end = TraceEnd(self._name, host=self._name if answer else address)
         outside, ip = Destination(outside_end), ip_address(address)
         resolved = (passed(NAME, answer_text(answer)),) if answer is not None else ()
@@ -199,7 +213,10 @@ class DestinationFinder:
     def _on_own_node(
         self, node: TraceEndpoint, address: str, addresses: Sequence[str], hops: tuple[HopOutcome, ...]
     ) -> Destination | None:
-        """Returns the destination for a node's loopback ``address``, if a service publishes the port there."""
+        """Returns the destination to test when a node connects to localhost: the service that publishes that port.
+
+        Returns ``None`` if no service publishes the port on that node.
+        """
         if node.node_id not in self._snapshot.nodes:
             return None
         end = published(self._snapshot, node.node_id, self._port, self._protocol)
@@ -215,7 +232,7 @@ class DestinationFinder:
         return Destination(replace(end, name=self._name, address=address), hops, tuple(remarks))
 
     async def _node_with(self, client: TraceEndpoint, address: str) -> AddressOwner | None:
-        """Looks for ``address`` on the nodes' interfaces: the swarm knows only one address of each node."""
+        """Finds the node that has ``address`` on an interface. Swarm itself knows only one address per node."""
         if not self._snapshot.nodes:
             return None
         with contextlib.suppress(TimeoutError):
@@ -234,7 +251,7 @@ class DestinationFinder:
         return response is not None and any(one.result == "open" for one in response.connected)
 
     def _ended(self, client: TraceEndpoint, address: str, answer: responses.LookupResult | None) -> NetworkFault | None:
-        """Returns a fault if ``address`` was that of a task that has ended."""
+        """Reports a problem if the IP ``address`` belonged to a task that is no longer running."""
         task = owners.past_owner(self._snapshot, address, client)
         service = self._snapshot.services.get(task.service_id) if task is not None else None
         if task is None or service is None:
@@ -249,10 +266,16 @@ class DestinationFinder:
         return NetworkFault(FaultCause.CACHED_ADDRESS, message, where, evidence=evidence)
 
     def _on_other_network(self, client: TraceEndpoint, end: TraceEnd, network: Network) -> NetworkFault | None:
-        """Explains an address on a network that the client is not on, unless they just share no network."""
+        """Reports a problem when the client connects to an address on ``network``, which the client is not attached to.
+
+        Returns ``None`` if the client and the destination simply share no network, because a later check reports that.
+        """
         where = FaultLocation("", client.name, end.name)
         if network.driver in LAN_DRIVERS and client.id:
-            message = f"{client.name} reaches {network.name} through its node, which cannot reach its own {end.name}."
+            message = (
+                f"{client.name} reaches {network.name} through its node, "
+                f"and a node cannot reach its own containers there, such as {end.name}."
+            )
             why = "the kernel passes no traffic between an interface and its macvlan or ipvlan networks"
             hint = f"attach {self._source.name} to {network.name}, or both to another network"
             return NetworkFault(FaultCause.MACVLAN_HOST, message, where, evidence=(why, hint))
@@ -267,18 +290,21 @@ class DestinationFinder:
 
 
 def end_for(cluster: Cluster, key: Key, port: int, protocol: str) -> TraceEnd:
-    """Returns an object as the target of a trace. For a node, that is the port ``port`` on it."""
+    """Builds the destination of a connectivity test from a service, task, container or node.
+
+    For a node, the destination is the published port ``port`` on that node.
+    """
     snapshot = cluster.snapshot
     return published(snapshot, key.id, port, protocol) if key.kind is Kind.NODE else end_of(snapshot, key)
 
 
 def _without_virtual_ips(end: TraceEnd) -> TraceEnd:
-    """Returns ``end`` for a client that connects to the tasks directly."""
+    """Returns a copy of the destination ``end`` without virtual IPs, so that its tasks are tested directly."""
     return end if end.service is None else replace(end, service=changed(end.service, virtual_ips=()))
 
 
 def _only_on(end: TraceEnd, network_id: str) -> TraceEnd:
-    """Returns ``end`` with only its addresses on one network."""
+    """Returns a copy of the destination ``end`` that keeps only its addresses on the network ``network_id``."""
     networks = tuple(one for one in end.networks if one.id == network_id)
     if not networks:
         return end

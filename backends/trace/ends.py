@@ -43,11 +43,11 @@ class TraceEnd:
     host: str = ""
     """Host name or IP address of a target outside the swarm."""
     backends: tuple[TraceEndpoint, ...] = ()
-    """Containers behind a published port of a node."""
+    """If the target is a published port on a node, the containers that the port forwards to."""
     typed: str = ""
     """The DNS name that the user typed for the target, such as an alias; empty for the object's own name."""
     address: str = ""
-    """The only address of the target to test; empty for all that the source can use."""
+    """If set, only this IP address of the target is tested. Otherwise all addresses that the source can use are."""
 
     @property
     def is_replica(self) -> bool:
@@ -172,7 +172,7 @@ def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
 
 
 def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network, Attachment]]:
-    """Returns a container's networks, each with its endpoint there.
+    """Returns (network, the container's attachment to it) for each network that gives the container an address.
 
     A network whose ID is unknown is looked up by name, among the swarm's networks and those of the container's node.
     """

@@ -32,7 +32,8 @@ _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
 )
 #: Round trip time in milliseconds above which a path is reported as slow.
 _SLOW = 100.0
-#: Faults that need not stop a connection: wrong entries while the right ones are cached, and another replica's health.
+#: Problems that a connection can work in spite of: wrong ARP or forwarding entries while the right ones are still
+#: cached, and another replica that is not healthy yet.
 _OUTLIVED = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.NOT_HEALTHY_YET)
 _BETWEEN_NODES = {
     FaultCause.VXLAN_BLOCKED,
@@ -52,7 +53,7 @@ def report(evidence: Evidence) -> TraceReport:
     pairs = pairs_of(evidence)
     total = len(pairs)
     if evidence.protocol == "udp" and any(one.fate is not None for one in pairs):
-        # Only a few packets are followed, and silence says nothing about the other paths.
+        # Only a few test packets are tracked. For the other UDP paths a timeout proves nothing, so they are left out.
         pairs = [one for one in pairs if one.fate or not one.connection or one.connection.result != "timed out"]
     paths = [_evaluate_path(pair, checks) for pair in pairs] or [_not_running(evidence)]
     causes = Counter(one.fault.cause for one in paths if one.fault is not None)
@@ -75,10 +76,11 @@ def report(evidence: Evidence) -> TraceReport:
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
-    """Checks each hop on the network path from one source to one destination.
+    """Runs each check (DNS, virtual IP, VXLAN, port, ...) for one source and one destination, and picks the root cause.
 
-    The first fault is the cause, and later hops that fail are unknown. But a fault of the nodes is only a remark if
-    the connection works, or if a followed packet proves another cause.
+    The first failed check is the cause. Later failures may only be its effects, so they are marked as unknown. A node
+    or gossip problem becomes a mere warning if the connection works anyway, or if capturing a test packet along its
+    path proved a different cause.
     """
     outcomes = [check(pair) for check in checks]
     fate = pair.fate
@@ -93,7 +95,7 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
     if pair.works:
         aside |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause in _OUTLIVED}
     root_fault = None if aside else cut
-    # A detached container also fails the hops before the one that says so, such as DNS.
+    # A container that has lost its network also fails earlier checks, such as DNS. Report the lost network instead.
     root_fault = root_fault or next((one for _, one in outcomes if one and one == attachments.fault(pair)), None)
     hops, remarks = list[TraceHop](), list(fate.further if fate is not None else ())
     for hop, fault in outcomes:
@@ -139,7 +141,7 @@ def _summary(draft: TraceReport, address: str) -> str:
 
 
 def _impact(draft: TraceReport, evidence: Evidence) -> str:
-    """Returns a note on how far a network fault extends, such as ``web.1 and web.2 are all affected``."""
+    """Returns a note on how far a network problem extends, such as ``web.1 and web.2 are all affected``."""
     fault = draft.fault
     if fault is None:
         return ""

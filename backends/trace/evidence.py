@@ -1,4 +1,4 @@
-"""The raw results of a trace's DNS lookups, pings, connection attempts and followed packets."""
+"""The raw results of a connectivity test: DNS lookups, pings, connection attempts and packet captures."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ DOCKER_DNS = "127.0.0.11"
 
 @dataclass(frozen=True, slots=True)
 class SizeTest:
-    """A ping of a connection's largest packet size, over one part of its path."""
+    """A planned MTU test: ``sender`` pings ``address`` with ``size`` bytes, the connection's largest packet size."""
 
     sender: TraceEndpoint
     address: str
     receiver: TraceEndpoint | None
-    """``None`` outside the swarm."""
+    """The container or node that has ``address``; ``None`` for a host outside the swarm."""
     size: int
 
 
@@ -52,29 +52,34 @@ class Evidence:
     pinged: dict[tuple[str, str, int], responses.PingResult] = field(default_factory=dict)
     """Ping results, keyed by (name of the sending container or node, address, packet size)."""
     attempts: dict[str, responses.ConnectAttempts] = field(default_factory=dict)
-    """Connection attempts that an endpoint's processes made during the trace."""
+    """Connection attempts that the source's own processes made during the test, by container name."""
     sniffed: dict[str, responses.SniffResult] = field(default_factory=dict)
     """Overlay packets seen while a failing path was retested, by node ID."""
     after: dict[str, responses.ContainerNetState] = field(default_factory=dict)
-    """State of the target's containers after the tests, by ID."""
+    """Network state of the target's containers, read again after the tests, by container ID."""
     nodes_after: dict[str, responses.NodeNetState] = field(default_factory=dict)
-    """State of the target nodes after an IPv6 connection to a published port, by ID."""
+    """Network state of the target nodes, by node ID. Read again only after testing a published port over IPv6."""
     fates: dict[tuple[str, str, int], PacketFate] = field(default_factory=dict)
-    """What became of followed packets, by (name of the sender, address, port). A ping's port is minus its size."""
+    """How far each test packet got, according to packet captures along its path.
+
+    Keyed by (sender name, destination address, port). Pings have no port, so their negated size is used: -84 for an
+    84-byte ping.
+    """
     queries: dict[tuple[str, str], PacketFate] = field(default_factory=dict)
-    """The same for DNS queries, by (name of the client, address of the server)."""
+    """How far each test packet to a DNS server got, according to packet captures, by (client name, server address)."""
     own_servers: dict[str, tuple[str, ...]] = field(default_factory=dict)
-    """The DNS servers given with ``--dns``, by the name of the client. Engines before 26 do not note them in a file."""
+    """The DNS servers set with ``--dns``, by container name. Before Docker 26, ``resolv.conf`` does not mention them.
+    """
     working_servers: dict[str, str] = field(default_factory=dict)
-    """An external DNS server that resolves the name when it is asked directly, by the name of the client."""
+    """An upstream DNS server that resolves the target's name when queried directly, by client container name."""
     sizes: dict[tuple[str, str], list[SizeTest]] = field(default_factory=dict)
-    """The tests of full-size packets for each connection, by (name of the source, address)."""
+    """The MTU tests (full-size pings) for each connection, by (source name, destination address)."""
     length_rules: dict[tuple[str, str], NetworkFault] = field(default_factory=dict)
-    """A firewall rule that stops only a connection's large TCP segments, by the same key."""
+    """Firewall rules that drop only a connection's large TCP segments, by (source name, destination address)."""
     stalls: dict[tuple[str, str], NetworkFault] = field(default_factory=dict)
-    """A firewall rule that stops a connection after its handshake, by the same key."""
+    """Firewall rules that drop a connection's packets after the handshake, by (source name, destination address)."""
     tracked: dict[str, tuple[tuple[str, str, str], ...]] = field(default_factory=dict)
-    """``TrackedFlows`` to a published UDP port, by node ID."""
+    """Conntrack entries for a published UDP port, by node ID. Each is (source, destination, destination after NAT)."""
     failed_health_check: str | None = None
     """Output of the health check, if the target has no running task and its last one was unhealthy."""
     port_checks: dict[PortCheck, str] = field(default_factory=dict)
@@ -99,7 +104,10 @@ class Evidence:
         return self.pinged.get((endpoint.name, address, size))
 
     def addresses(self, source: TraceEndpoint, target: TraceEndpoint) -> list[str]:
-        """Returns the address of ``target`` itself that ``source`` tests, if there is one. It is not a virtual IP."""
+        """Returns the IP address at which ``source`` should connect directly to ``target``, bypassing any virtual IP.
+
+        The list has one address, or is empty if no such address is known.
+        """
         typed, service = self.target.address, self.target.service
         if typed and typed not in virtual(service, [one.network_id for one in service.virtual_ips] if service else ()):
             return [typed]
@@ -108,7 +116,10 @@ class Evidence:
         return [target.addresses[one.id] for one in self.shared(source, target)[:1]]
 
     def shared(self, source: TraceEndpoint, target: TraceEndpoint) -> list[Network]:
-        """Returns the networks that both are on, except ingress. One on which the target's name resolves is first."""
+        """Returns the networks that both ``source`` and ``target`` are attached to, except ingress.
+
+        Networks on which DNS returned an address for the target come first.
+        """
         answers = (self.lookups.get((source.name, name)) for name in names_of(self.target))
         resolved = {address for one in answers if one is not None for address in one.addresses}
 
@@ -152,5 +163,7 @@ def names_of(end: TraceEnd) -> list[str]:
 
 
 def mesh_of(node: TraceEndpoint) -> TraceEndpoint:
-    """Returns a node's ingress load balancer, as the source of tests."""
+    """Returns a ``TraceEndpoint`` for a node's ``ingress_sbox`` namespace, to run tests from the routing mesh's load
+    balancer.
+    """
     return TraceEndpoint(f"ingress on {node.name}", node.node_id, "ingress_sbox")

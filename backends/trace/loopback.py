@@ -1,4 +1,8 @@
-"""Connections to localhost: in a container that is the container itself, and on a node often docker-proxy."""
+"""Tests connections to localhost.
+
+In a container, localhost is the container itself. On a node, the port often belongs to docker-proxy, which forwards it
+to a container.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,10 @@ from backends.trace.report import PORT
 async def check(
     cluster: Cluster, client: TraceEndpoint, name: str, addresses: Sequence[str], port: int, protocol: str
 ) -> HopOutcome:
-    """Connects from the container ``client`` to ``addresses``, which the user typed as ``name``."""
+    """Tests whether the container ``client`` can connect to a port on its own loopback interface.
+
+    ``name`` is the destination as the user typed it, such as ``localhost``, and ``addresses`` are its IP addresses.
+    """
     if not port:
         return unknown(PORT, f"{name} is {client.name} itself; add the port to test")
     to, inside = [(address, port) for address in addresses], cluster.inside
@@ -60,9 +67,10 @@ async def check(
 async def behind_proxy(
     cluster: Cluster, source: TraceEnd, target: TraceEnd, port: int, protocol: str
 ) -> tuple[TraceEnd, int] | None:
-    """Returns the container and port to which docker-proxy relays a node's connection to its own loopback address.
+    """Returns the container and port to which docker-proxy forwards a node's connection to ``localhost:port``.
 
-    The proxy accepts such a connection before it has tried the container.
+    The container needs a separate test, because docker-proxy accepts connections even if it cannot reach the container.
+    Returns ``None`` if the connection does not go through docker-proxy.
     """
     snapshot, host = cluster.snapshot, target.host or target.address
     if not source.is_node or not (host in ("localhost", "::1") or within(host, "127.0.0.0/8")):
@@ -86,7 +94,10 @@ async def behind_proxy(
 
 
 async def _on_bridge(cluster: Cluster, container: TraceEndpoint) -> TraceEnd | None:
-    """Returns a container with its address on docker0 or docker_gwbridge, which the swarm does not know."""
+    """Returns ``container`` as a destination to test at its IP address on ``docker0`` or ``docker_gwbridge``.
+
+    Swarm does not report that address, so it is read from the container's interfaces.
+    """
     state = await cluster.inside.request(container.node_id, responses.ContainerNetState, "container", at=container.id)
     addresses = [text.partition("/")[0] for one in (state.interfaces if state else ()) for text in one.addresses]
     for network in cluster.snapshot.networks.values():

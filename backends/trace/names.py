@@ -36,7 +36,7 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def answer_text(answer: responses.LookupResult) -> str:
-    """Describes a successful lookup that Docker's DNS server did not answer from its own records."""
+    """Formats a lookup answered by ``/etc/hosts`` or external DNS, such as ``db → 10.1.2.3, from /etc/hosts``."""
     return f"{answer.name} → {listing(answer.addresses)}, from {'/etc/hosts' if answer.by == 'hosts' else 'DNS'}"
 
 
@@ -74,7 +74,9 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
 
 
 def unreadable_settings(pair: Pair, answer: responses.LookupResult) -> NetworkFault | None:
-    """Returns a fault if the lookup needs DNS, and the client's own user may not read which server to ask."""
+    """Reports a problem if the container's user cannot read ``/etc/resolv.conf``, and the name is not in
+    ``/etc/hosts``.
+    """
     inside, node = pair.view.containers.get(pair.a.id), pair.node(pair.a)
     if inside is None or not inside.denied_user or answer.by == "hosts":
         return None
@@ -82,12 +84,12 @@ def unreadable_settings(pair: Pair, answer: responses.LookupResult) -> NetworkFa
         f"User {inside.denied_user} in {pair.a.name} may not read /etc/resolv.conf, so it cannot resolve {answer.name}."
     )
     fix = f"chmod 644 $({command_line('docker inspect -f', '{{.ResolvConfPath}}', pair.a.id[:12])})"
-    hint = "a default ACL or a umask on Docker's data folder can cause this for every new container"
+    hint = "a default ACL or a umask on Docker's data directory can cause this for every new container"
     return pair.fault(FaultCause.RESOLV_CONF, message, fix, node, hint, node=node)
 
 
 def _leads_to_target(pair: Pair, address: str) -> bool:
-    """Returns whether ``address`` is one of the target's on a network that the source is on."""
+    """Returns whether ``address`` belongs to the tested destination, on a network that the source is attached to."""
     target = pair.target
     usable = {own for one in target.endpoints for id, own in one.addresses.items() if id in pair.a.addresses}
     if address in (*usable, *pair.virtual, target.address):
@@ -100,13 +102,13 @@ def _leads_to_target(pair: Pair, address: str) -> bool:
 
 
 def _hosts_fault(pair: Pair, name: str, address: str) -> NetworkFault:
-    """Describes an entry in the source's ``/etc/hosts`` that does not lead to the target."""
+    """Reports that the source container's ``/etc/hosts`` maps ``name`` to the wrong ``address``."""
     owner, source = owner_of(pair.snapshot, address, pair.a), pair.evidence.source.service
     what = f"which is not an address of {pair.target.name}"
     if owner is not None and owner.key.kind is not Kind.NODE:
         is_shared = owner.network_id in pair.a.addresses
         what = f"which is {group_of(pair.snapshot, owner.key)[1]}{'' if is_shared else ' on another network'}"
-    # A new task is needed also if the entry was written into the file.
+    # --force replaces the tasks even if the entry was written into the file by hand, and so is not in the service spec.
     fix = command_line("docker service update --force --host-rm", f"{name}:{address}", source.name) if source else ""
     message = f"In {pair.a.name}, {name} resolves to {address}, {what}."
     return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
@@ -123,7 +125,8 @@ def _unexpected_fault(
     others = {owner.name for _, owner in causes.values() if owner and (service is None or owner.id != service.id)}
     found = filter(None, (owner_of(pair.snapshot, one, pair.a) for one in unexpected))
     others |= {group_of(pair.snapshot, one.key)[1] for one in found if one.key.kind is Kind.CONTAINER}
-    # A virtual IP is a service's only record, so other addresses are not new tasks that the snapshot still lacks.
+    # A service with a virtual IP has only that DNS record. So if the answer has the virtual IP, its other addresses
+    # cannot belong to new tasks that dnet-tui has not seen yet.
     has_virtual = not set(pair.virtual).isdisjoint(answer.addresses)
     unlisted = {
         address: unlisted_owner(view, service, address)

@@ -38,9 +38,9 @@ def check(pair: Pair) -> HopOutcome:
     if pair.b is None and not is_isolated:
         return unknown(NETWORK, "not tested: the target is not running")
     fate = pair.fate
-    # A packet that gets to the target's node from another one shows that somebody routes the address.
+    # If the test packet reached the target's node from another node, the address is routed between them.
     arrives = fate is not None and pair.cross_node and pair.b is not None and pair.node(pair.b) in fate.nodes
-    # So does a route for a bridge network of another node.
+    # It is also routed if the source's node has a specific route to another node's bridge network.
     is_routed = fate is not None and fate.is_routed and pair.cross_node and bool(pair.target.address)
     is_routed = is_routed and fate is not None and fate.certain and _is_bridge_address(pair)
     if pair.works or (fate is not None and fate.delivered) or arrives or is_routed:
@@ -66,7 +66,10 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def _is_bridge_address(pair: Pair) -> bool:
-    """Returns whether the typed address is on a bridge network, in a subnet that the source's node does not use."""
+    """Returns whether the destination address is on another node's bridge network.
+
+    Returns ``False`` if a bridge network on the source's own node covers the address too.
+    """
     bridges = [one for one in pair.snapshot.networks.values() if one.driver == "bridge"]
     nodes = {one.node_id for one in bridges if any(within(pair.target.address, text) for text in one.subnets)}
     return bool(nodes) and pair.a.node_id not in nodes
@@ -152,7 +155,7 @@ def _routed_interface(pair: Pair) -> bool:
 def macvlan_host(pair: Pair, network: Network) -> HopOutcome:
     message = f"Node {pair.node(pair.a)} and its own containers on {network.name} cannot reach each other."
     why = "the kernel passes no traffic between an interface and its macvlan or ipvlan networks"
-    return pair.fail(NETWORK, FaultCause.MACVLAN_HOST, message, "", "", why, "it works with any other machine")
+    return pair.fail(NETWORK, FaultCause.MACVLAN_HOST, message, "", "", why, "other machines are not affected")
 
 
 def _from_node(pair: Pair) -> HopOutcome:
@@ -168,12 +171,11 @@ def _from_node(pair: Pair) -> HopOutcome:
         else "another node's bridge networks"
     )
     message = (
-        f"A host cannot reach {kind} directly: "
-        f"{pair.a.name} can reach {pair.target.name} only through a published port."
+        f"A node itself cannot reach {kind}: {pair.a.name} can reach {pair.target.name} only through a published port."
     )
     service, hint = pair.target.service, ""
     if service is not None:
         ports = [one.published for one in service.ports if one.target == pair.port]
         publish = command_line("docker service update --publish-add", f"PORT:{pair.port or 80}", service.name)
-        hint = f"connect to port {ports[0]} of a node" if ports else f"publish one, and connect to a node: {publish}"
+        hint = f"connect to port {ports[0]} of a node" if ports else f"publish a port and connect to a node: {publish}"
     return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, "", "", hint)

@@ -183,7 +183,7 @@ def _published(pair: Pair) -> HopOutcome:
 
 
 def _forwarded_to(pair: Pair) -> str:
-    """Returns the address to which NAT sent the followed packet; empty if it kept the node's."""
+    """Returns the address to which a NAT rule redirected the test packet; empty if it was not redirected."""
     return pair.fate.address if pair.fate is not None and pair.fate.address != pair.address else ""
 
 
@@ -200,12 +200,12 @@ def _is_backlogged(pair: Pair) -> bool:
 
 
 def _firewall(pair: Pair) -> HopOutcome:
-    """Checks the firewalls of the nodes, by what they did to the connection or to its followed packet."""
+    """Checks whether a node's firewall blocks the tested connection, using packet captures of a test packet."""
     fate = pair.fate
     if pair.works:
         return passed(FILTER, "traffic allowed")
     if fate is None:
-        return unknown(FILTER, "no packet was followed")
+        return unknown(FILTER, "not tested: no test packet was tracked through the firewall")
     fault = pair.lost(fate)
     if fault is not None and fate.certain and fault.cause in _FIREWALL_CAUSES:
         return failed(FILTER, fault, f"{pair.to}: {_connect_result(pair) or 'no reply to ping'}", *fate.seen)
@@ -239,7 +239,7 @@ def _balancer(pair: Pair) -> HopOutcome:
         FaultCause.PORT_CLASH,
     )
     fate = pair.fate
-    # Its state matters only if the packet got no further, and met no other obstacle.
+    # Blame the load balancer only if the test packet stopped there, and no other cause was found.
     stopped = fate is not None and not fate.certain and (fate.in_balancer or (fate.delivered and not fate.ended.at))
     if stopped and pair.target.backends and ":" not in pair.address and (known := pair.known_fault(*causes)):
         return failed(BALANCER, known)
@@ -267,7 +267,10 @@ def _balancer(pair: Pair) -> HopOutcome:
 
 
 def _port(pair: Pair) -> HopOutcome:
-    """Checks the connection to the node, and the mesh's connection to each task: a client gets any of them."""
+    """Checks the connection to a node's published port, and from the routing mesh to each task behind that port.
+
+    The tasks are checked individually, because the mesh may send a client to any of them.
+    """
     hop, fault = target.check_port(pair)
     if pair.b is None or hop.result is HopResult.FAIL:
         return hop, fault
@@ -294,7 +297,9 @@ def _stale_flow(pair: Pair) -> NetworkFault | None:
         is_stale = server not in live if server != destination else bool(pair.evidence.mesh_backends())
         if source in clients and destination == pair.address and is_stale:
             name = _target_node(pair)
-            message = f"A conntrack entry on {name} still sends a UDP flow from {source} to {server}, where no task is."
+            message = (
+                f"A conntrack entry on {name} still sends a UDP flow from {source} to {server}, which no task has."
+            )
             fix, hint = (
                 command_line("conntrack -D -p udp --dport", pair.port),
                 "new flows work; a client that keeps its source port does not",
@@ -358,6 +363,6 @@ def _listener(pair: Pair) -> HopOutcome:
     if is_known and not outcomes and not _own_listeners(pair):
         return pair.fail(target.LISTENER, FaultCause.NOT_LISTENING, f"Nothing listens on port {pair.port} on {node}.")
     is_known = is_known and all(hop.result is HopResult.PASS for hop, _ in outcomes)
-    why = "although a process listens there" if is_known else "and what is behind it could not be inspected"
+    why = "although a process listens there" if is_known else "and the process or task behind it could not be inspected"
     message = f"Port {pair.port} on {node} refuses connections, {why}."
     return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message, "", "", fate.where if fate is not None else "")

@@ -1,4 +1,4 @@
-"""Finds the object that has an IP address, and the objects that Docker's DNS server knows by a name."""
+"""Finds the service, task, container or node that an IP address or a Docker DNS name belongs to."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class AddressOwner:
     key: Key
     network_id: str = ""
     node_id: str = ""
-    """The node to which the address is local; empty if it means the same on all nodes."""
+    """The only node on which the address is valid, as for a bridge network; empty if it is valid on all nodes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,21 +41,24 @@ class DnsName:
 
     @property
     def spellings(self) -> tuple[str, ...]:
-        """The name itself, ``NAME.NETWORK`` and, for a service, both with ``tasks.`` in front."""
+        """All DNS names that resolve to this entry: ``web``, ``web.NETWORK`` and, for a service, both with ``tasks.``
+        in front.
+        """
         forms = (self.name.lower(), f"{self.name}.{self.network.name}".lower())
         return (*forms, *(TASKS + form for form in forms if self.key.kind is Kind.SERVICE))
 
 
 def canonical(name: str) -> str:
-    """Returns a name in the form in which DNS compares it."""
+    """Normalizes a DNS name for comparison: lower case, without a trailing dot."""
     return name.lower().removesuffix(".")
 
 
 def owner_of(snapshot: Snapshot, address: str, client: TraceEndpoint) -> AddressOwner | None:
-    """Returns what ``address`` means to ``client``, as far as the snapshot knows.
+    """Returns the service, task, container or node that ``client`` would reach at the IP ``address``, if any is known.
 
-    Bridge addresses such as 172.17.0.2 repeat on every node. The client's networks come first, then the nodes, then the
-    client's node. An address that only other nodes have, and several of them, has no owner.
+    Several may have the address, since bridge addresses such as 172.17.0.2 repeat on every node. Owners on the client's
+    own networks are preferred, then nodes, then containers on the client's node. Returns ``None`` if the address is
+    used only on other nodes' bridges, and more than once.
     """
 
     def distance(owner: AddressOwner) -> int:
@@ -96,7 +99,10 @@ def _owners(snapshot: Snapshot, address: str, client_node: str) -> Iterator[Addr
 
 
 def node_with(routes: KnownRoutes, address: str, client: TraceEndpoint) -> str:
-    """Returns the ID of the node that has ``address``, preferring the client's; empty if none or several have."""
+    """Returns the ID of the node that has the IP ``address`` on an interface; empty if no node has it.
+
+    If several nodes have it, returns the client's node if that is one of them, and otherwise an empty string.
+    """
 
     def has_address(machine: NodeRoutes) -> bool:
         names = [link.name for link in machine.interfaces if any(_is(address, text) for text in link.addresses)]
@@ -109,7 +115,7 @@ def node_with(routes: KnownRoutes, address: str, client: TraceEndpoint) -> str:
 
 
 def past_owner(snapshot: Snapshot, address: str, client: TraceEndpoint) -> Task | None:
-    """Returns the ended task that last had ``address`` on one of the client's networks."""
+    """Returns the most recently stopped task that had the IP ``address`` on one of the client's networks."""
     ended = (task for task in snapshot.tasks.values() if task.is_over)
     owners = (task for task in ended if client.addresses.keys() & _networks_with(task, address))
     return max(owners, key=lambda task: task.since or 0.0, default=None)
@@ -120,15 +126,15 @@ def _networks_with(task: Task, address: str) -> list[str]:
 
 
 def _is(address: str, text: str) -> bool:
-    """Returns whether ``text``, which may have a prefix length, is ``address``. IPv6 has several spellings."""
+    """Returns whether ``text``, such as ``10.0.0.5/24``, has the IP ``address``, in any IPv6 notation."""
     text = text.partition("/")[0]
     return text == address or (":" in text and ":" in address and read_address(text) == read_address(address))
 
 
 def group_of(snapshot: Snapshot, key: Key) -> tuple[str, str]:
-    """Returns an ID that the replicas of one Swarm or Compose service have in common, and that service's name.
+    """Returns (ID, name) of the Swarm or Compose service that a task or container belongs to.
 
-    Any other container is a group of its own.
+    For a container that belongs to no service, returns the container's own ID and name.
     """
     service_id = snapshot.tasks[key.id].service_id if key.kind is Kind.TASK else key.id
     if (service := snapshot.services.get(service_id)) is not None:
@@ -160,6 +166,6 @@ def dns_names(snapshot: Snapshot) -> Iterator[DnsName]:
 
 
 def named(snapshot: Snapshot, name: str) -> list[DnsName]:
-    """Returns the entries that Docker's DNS server would match with ``name``, on any network."""
+    """Returns the services and containers that Docker's DNS knows by ``name``, with one entry per network."""
     wanted = canonical(name)
     return [one for one in dns_names(snapshot) if wanted in one.spellings]

@@ -22,9 +22,9 @@ from backends.trace.ends import TraceEnd, TraceEndpoint
 from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, virtual
 from backends.trace.report import HopResult, TraceHop
 
-#: Result of checking a hop: the hop, and its fault if it failed.
+#: Result of one step (hop) of a connectivity test, and the problem that it found if it failed.
 HopOutcome = tuple[TraceHop, NetworkFault | None]
-#: Wrong entries in an overlay's tables, which make packets vanish without a trace.
+#: Problems with an overlay's ARP and forwarding tables, which drop or misdirect packets silently.
 _ENTRIES = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS)
 #: The bridge of a Docker network, which is named after the network's ID.
 _NETWORK_BRIDGE = re.compile(r"\bbr-([0-9a-f]{12})\b")
@@ -102,7 +102,10 @@ class Pair:
 
     @property
     def fate(self) -> PacketFate | None:
-        """What became of the connection's first packet, if it was followed."""
+        """How far an unanswered test packet for this connection got, according to packet captures along its path.
+
+        ``None`` if no such packet was captured, or if it got a reply.
+        """
         return self.evidence.fates.get((self.a.name, self.address, self.port or -SMALL))
 
     @property
@@ -127,7 +130,7 @@ class Pair:
     def where(self, node: str = "") -> FaultLocation:
         """Returns a ``FaultLocation`` that names this connection's source and destination.
 
-        ``node`` is the name of the node that has the fault, if known.
+        ``node`` is the name of the node that has the problem, if known.
         """
         return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
@@ -141,9 +144,10 @@ class Pair:
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def lost(self, fate: PacketFate | None) -> NetworkFault | None:
-        """Returns the fault that stopped a followed packet.
+        """Returns the network problem that caused a test packet to be dropped; ``None`` if it was not dropped.
 
-        A fault that was found in the nodes' state is preferred if it is the reason for what the packet met.
+        ``fate`` says where packet captures last saw the packet. If a problem already found on the nodes explains a drop
+        at that point, such as a stale ARP entry, that problem is returned as the root cause.
         """
         if fate is None or fate.fault is None:
             return None
@@ -167,7 +171,10 @@ class Pair:
         return f"{bridge[0]} (network {name})" if (name := next(names, "")) else bridge[0]
 
     def _for_all_nodes(self, fault: NetworkFault) -> NetworkFault:
-        """Widens the fix of blocked VXLAN traffic: a rule that keeps one node out usually keeps others out too."""
+        """Extends the firewall fix for blocked VXLAN traffic, so that it allows traffic from all other nodes.
+
+        A rule that blocks the tested node usually blocks the other nodes too.
+        """
         view = self.view
         node_id = next((id for id in view.nodes if view.name(id) == fault.fix_on), None)
         if node_id is None:
@@ -188,13 +195,14 @@ class Pair:
     def fail(
         self, hop: str, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
     ) -> HopOutcome:
-        """Fails the step ``hop`` with a new ``fault``."""
+        """Returns a failed result for the test step named ``hop``. The other arguments are passed to ``Pair.fault``."""
         return failed(hop, self.fault(cause, message, fix, on, *evidence, node=node))
 
     def restart(self, endpoint: TraceEndpoint) -> tuple[str, str]:
-        """Returns the command that restarts the container of either end, and its node; ``""`` for a manager.
+        """Returns (command that restarts the source or destination container, name of the node to run it on).
 
-        Swarm does not take a task's container back after ``docker restart``.
+        A service's task is restarted with ``docker service update --force``, because Swarm no longer manages a
+        container after ``docker restart``. That command runs on a manager, so the node name is empty.
         """
         service = (self.evidence.source if endpoint == self.a else self.target).service
         if service is not None:
@@ -211,12 +219,12 @@ class Pair:
         return blocking_rule(view, fault, source, target, *ports)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns a known fault that cuts off ``address``: an overlay interface is down or detached from a bridge."""
+        """Returns a known problem that makes ``address`` unreachable: an overlay interface is down or detached."""
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
     def gossip_fault(self) -> NetworkFault | None:
-        """Returns why the two nodes do not list each other as gossip peers, if they do not."""
+        """Returns the problem, if any, that keeps the source's and destination's nodes from being gossip peers."""
         return self.known_fault(FaultCause.GOSSIP_BLOCKED, FaultCause.NODE_ADDRESS)
 
     def known_fault(self, *causes: FaultCause) -> NetworkFault | None:

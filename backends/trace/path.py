@@ -22,7 +22,7 @@ from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, 
 from backends.trace.suspects import lost_size
 
 VIRTUAL, NODE, GOSSIP, VXLAN, SIZE = "virtual IP", "node", "gossip", "VXLAN", "size"
-#: Packet loss ratio that counts as a fault, and the number of pings needed to measure it.
+#: Packet loss ratio that counts as a problem, and the number of pings needed to measure it.
 _MAX_LOSS, _MIN_SAMPLES = 0.04, 50
 #: No real path has a smaller MTU, in bytes.
 _SMALLEST_MTU = 1000
@@ -61,7 +61,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         return failed(VIRTUAL, exhausted, seen)
     if fate is None:
         message = f"The virtual IP {address} of {pair.target.name} did not respond on {node}, but its tasks did."
-        why = "its packet was not followed, or got through when it was sent again"
+        why = "cause unknown: the test packet could not be tracked, or a retry succeeded"
         return pair.fail(VIRTUAL, FaultCause.NO_ANSWER, message, "", "", seen, why, node=node)
     is_past = fate.ended.at not in ("", pair.a.id) and not fate.in_balancer
     lacking = next((one for one in pair.known_faults(FaultCause.KERNEL_MODULE) if "ip_vs" in one.message), None)
@@ -81,7 +81,11 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def no_source_port(pair: Pair, call: responses.ConnectResult, fate: PacketFate | None) -> NetworkFault | None:
-    """Explains ``EADDRNOTAVAIL``. A followed packet has a port of its own, so it shows whether ports are the reason."""
+    """Reports that the client has run out of source ports, if its connection failed with ``EADDRNOTAVAIL``.
+
+    ``fate`` is the result of sending a test packet from an explicitly chosen source port. If there is such a result,
+    the connection fails with a free port too, so the cause is something else and ``None`` is returned.
+    """
     if call.result != "Cannot assign requested address" or fate is not None:
         return None
     inside, node = pair.view.containers.get(pair.a.id), pair.node(pair.a)
@@ -130,7 +134,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns a fault if node ``id`` seems to advertise the wrong IP address to the swarm."""
+    """Reports a problem if node ``id`` seems to advertise the wrong IP address to the swarm."""
     view, address = pair.view, pair.view.address(id)
     calls = {view.name(caller): result for caller, result in pair.evidence.gossip(id).items()}
     if not view.seen_at(id) or not calls or "ok" in calls.values():
@@ -219,7 +223,7 @@ def check_vxlan(pair: Pair) -> HopOutcome:
     if fault is None or (
         down is not None and (down.cause, down.where.node) == (fault.cause, fault.where.node) and not down.address
     ):
-        fault = down or stale  # its fix also restores the entries that a VXLAN device loses
+        fault = down or stale  # the fix for ``down`` also restores the VXLAN device's forwarding entries
     if any(one.encrypted for one in pair.networks[:1]) and not (fate is not None and fate.certain) and not stale:
         fault = _encryption_fault(pair) or fault
     if fault is None:
@@ -257,14 +261,20 @@ def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
 
 
 def as_loss(pair: Pair, message: str, fate: PacketFate | None) -> NetworkFault:
-    """Describes partial packet loss, with what stopped one of the lost packets."""
+    """Builds the report for partial packet loss. If ``fate`` shows why a test packet was dropped, that reason is
+    included.
+    """
     if (fault := pair.lost(fate)) is None:
         return pair.fault(FaultCause.PACKET_LOSS, message)
     return replace(fault, cause=FaultCause.PACKET_LOSS, message=message, evidence=(fault.message, *fault.evidence))
 
 
 def _encryption_fault(pair: Pair) -> NetworkFault | None:
-    """Explains a dead encrypted network by the ESP packets that both nodes counted; ``None`` if they do not."""
+    """Diagnoses an encrypted overlay network that passes no traffic between two nodes.
+
+    Checks for the ``esp4`` kernel module, then compares how many IPsec (ESP) packets each node sent and received.
+    Returns ``None`` if neither shows the cause.
+    """
     assert pair.b is not None
     view, source, target = pair.view, pair.a.node_id, pair.b.node_id
     effect = "encrypted networks do not work there"
@@ -302,7 +312,7 @@ def _esp_counts(pair: Pair, sender: str, receiver: str) -> Counter[str]:
 
 
 def check_size(pair: Pair) -> HopOutcome:
-    """Checks that the connection's largest packets get through each part of its path, in both directions."""
+    """Checks for MTU problems: full-size packets must get through each part of the path, in both directions."""
     evidence = pair.evidence
     if pair.b is not None and (pair.a.id, pair.a.node_id) == (pair.b.id, pair.b.node_id) and not pair.target.backends:
         return passed(SIZE, "not needed: same network namespace")
@@ -316,7 +326,7 @@ def check_size(pair: Pair) -> HopOutcome:
         return failed(SIZE, fault, "pings arrive, but a firewall rule matches the length of TCP segments")
     pings = [evidence.ping(one.sender, one.address, one.size) for one in tests]
     if pings and pings[0] is not None and pings[0].result == "ok" and None in pings:
-        return unknown(SIZE, f"packets of {tests[0].size} bytes arrive; the way back could not be tested")
+        return unknown(SIZE, f"packets of {tests[0].size} bytes arrive; the return path could not be tested")
     if not pings or any(one is None or one.result not in ("ok", "too big") for one in pings):
         return unknown(SIZE, "not tested: no reply to small pings")
     if reported := next((one for one in pings if one is not None and one.mtu), None):
@@ -343,7 +353,7 @@ def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
             fault = replace(loss, message=f"Packets of {size} bytes are lost, but small ones arrive. {loss.message}")
         return failed(SIZE, fault, f"{size} bytes: timed out", *seen)
     if receiver is None and largest < _SMALLEST_MTU:
-        return unknown(SIZE, f"{name} does not respond to pings of over {largest} bytes, as some hosts do not")
+        return unknown(SIZE, f"{name} ignores pings of over {largest} bytes; this is normal for some hosts")
     nodes = dict.fromkeys(one.node_id for one in (test.sender, receiver) if one is not None)
     network = next((one for one in pair.networks[:1] if one.driver == "overlay"), None)
     hint = "raise the MTU between the hosts, or use a network with a smaller one"

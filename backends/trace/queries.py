@@ -1,4 +1,4 @@
-"""Follows a client's DNS queries when no server responds to them."""
+"""Finds out why a container's DNS queries get no response, by capturing test packets on the way to its DNS servers."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _INSPECT_TIMEOUT = 1.0
 
 
 def servers_of(evidence: Evidence, client: TraceEndpoint, *, external: bool) -> list[str]:
-    """Returns the first servers that the client asks. With ``external``, also those that Docker's one forwards to."""
+    """Returns the addresses of the first two DNS servers that the container or node ``client`` uses.
+
+    If ``external`` is set, also returns the first two upstream servers that Docker's embedded DNS server forwards to.
+    """
     inside = evidence.view.containers.get(client.id)
     if inside is None:
         return list(
@@ -41,7 +44,11 @@ def servers_of(evidence: Evidence, client: TraceEndpoint, *, external: bool) -> 
 
 
 async def follow_queries(cluster: Cluster, evidence: Evidence, client: TraceEndpoint, *, external: bool) -> None:
-    """Follows a datagram to each of the client's DNS servers, and adds the results to ``evidence``."""
+    """Sends a UDP test packet to each of the client's DNS servers, and captures it along its path to see how far it
+    gets.
+
+    The results are stored in ``evidence``.
+    """
     inside = evidence.view.containers.get(client.id)
     if inside is not None and external:
         with contextlib.suppress(BackendError, TimeoutError):
@@ -73,20 +80,22 @@ async def follow_queries(cluster: Cluster, evidence: Evidence, client: TraceEndp
 
 
 def blocked_query(pair: Pair, name: str) -> NetworkFault | None:
-    """Returns the rule, route or link that stops the DNS queries of ``pair.a``, if one was found."""
+    """Reports the firewall rule, route or interface that blocks the source container's DNS queries, if any."""
     for (client, server), fate in pair.evidence.queries.items():
         is_unanswered = (
             fate.fault is not None and fate.ended.at == pair.a.id and owner_of(pair.snapshot, server, pair.a) is None
         )
         fault = pair.lost(fate) if fate.certain else covering_subnet(pair, server) if is_unanswered else None
         if client == pair.a.name and fault is not None:
-            message = f"{name} does not resolve in {client}: its DNS queries to {server} are stopped. {fault.message}"
+            message = f"{name} does not resolve in {client}: its DNS queries to {server} are blocked. {fault.message}"
             return replace(fault, message=message)
     return None
 
 
 def silent_servers(pair: Pair, name: str, result: str) -> NetworkFault:
-    """Describes external DNS servers that give no answer, although nothing on the node stops the queries."""
+    """Builds the problem report for an external name whose DNS lookup fails, although the node does not block the
+    queries.
+    """
     if server := pair.evidence.working_servers.get(pair.a.name):
         message = f"Docker's DNS server in {pair.a.name} cannot resolve {name} ({result}), although {server} can."
         hint = "it keeps forwarding to the servers that the node had when the container started"

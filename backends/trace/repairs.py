@@ -1,4 +1,4 @@
-"""Finds the command that gets a service without a running task going again, if its state calls for one."""
+"""Suggests commands, such as a rollback, that may bring back a service that has no running task."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.quoting import command_line
 from backends.state.placement import why_pending
 from backends.state.relations import relations
 
-#: Seconds after the end of an update within which a task's failure is put down to it.
+#: A task that fails within this many seconds after an update has completed counts as broken by that update.
 _AFTERMATH = 60.0
 _RESERVATIONS = {"memory": "--reserve-memory", "cpu": "--reserve-cpu"}
 
@@ -21,7 +21,7 @@ class ServiceRepair(NamedTuple):
 
 
 def repairs(snapshot: Snapshot, service: Service) -> Iterator[ServiceRepair]:
-    """Yields the commands that each may be enough, starting with the one that undoes the most likely mistake."""
+    """Yields alternative commands that may bring back a service that has no running task, the most promising first."""
     placement = why_pending(service, snapshot)
     remedies = [one.command for one in placement.remedies] if placement is not None else []
     failures = (
@@ -51,7 +51,7 @@ def repairs(snapshot: Snapshot, service: Service) -> Iterator[ServiceRepair]:
 
 
 def _broke_with_update(snapshot: Snapshot, service: Service) -> bool:
-    """Returns whether the tasks have failed, or waited for a node, since the last update and not before it."""
+    """Returns whether a service's last update broke it: its tasks have failed or been unschedulable only since then."""
     update = service.update
     if update is None or update.started is None or not service.previous_image or update.state.startswith("rollback"):
         return False

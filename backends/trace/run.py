@@ -41,7 +41,8 @@ async def trace(
     - The key of a node, to test the published port ``port`` on that node.
     - An empty string, to test that port on every node.
 
-    ``prepare`` is awaited with the IDs of nodes before they are first needed. That time is not part of the duration.
+    ``prepare`` is an optional callback that is awaited with the IDs of nodes before tests first run on them. The time
+    it takes does not count towards the reported duration.
 
     A step that cannot be tested is reported as unknown. Raises ``LookupError`` if the source or the target no longer
     exists.
@@ -88,12 +89,21 @@ async def trace(
 def _grouped(
     source: TraceEnd, replicas: Sequence[TraceEndpoint], destinations: Sequence[Destination]
 ) -> list[tuple[TraceEnd, Destination]]:
-    """Splits the source by destination: ``host.docker.internal`` is another node for each replica."""
+    """Groups the source's replicas by the destination that the typed name resolves to in each of them.
+
+    For example, ``host.docker.internal`` resolves to a different node for replicas on different nodes.
+    """
     distinct = [one for index, one in enumerate(destinations) if one not in destinations[:index]]
     if len(distinct) == 1:
         return [(source, distinct[0])]
     return [
-        (replace(source, endpoints=tuple(a for a, its in zip(replicas, destinations, strict=True) if its == one)), one)
+        (
+            replace(
+                source,
+                endpoints=tuple(a for a, its in zip(replicas, destinations, strict=True) if its == one),
+            ),
+            one,
+        )
         for one in distinct
     ]
 
@@ -101,7 +111,7 @@ def _grouped(
 async def _test(
     cluster: Cluster, source: TraceEnd, destination: Destination, name: str, port: int, protocol: str
 ) -> TraceReport:
-    """Tests one destination. ``name`` is the target as typed."""
+    """Runs the connectivity test from ``source`` to one destination, which the user typed as ``name``."""
     hops = tuple(hop for hop, _ in destination.hops)
     if destination.end is not None:
         tested = report(await Tester(cluster, source, destination.end, port, protocol).evidence())
@@ -117,7 +127,7 @@ async def _test(
 
 
 def _merged(reports: Sequence[TraceReport]) -> TraceReport:
-    """Returns the report with the worst verdict, extended by the paths, nodes and remarks of the others."""
+    """Combines several connectivity reports into one. The verdict and message come from the worst report."""
     ordered = sorted(reports, key=lambda one: _WORST_FIRST.index(one.verdict))
     paths = sorted((path for one in ordered for path in one.paths), key=lambda one: _WORST_FIRST.index(one.verdict))
     nodes = {node.node_id: node for one in ordered for node in one.nodes}

@@ -1,4 +1,7 @@
-"""Decides from a trace's first results which packets to follow, and over which paths to send full-size ones."""
+"""Plans the follow-up tests of a connectivity trace, based on its first results.
+
+It chooses the connections to investigate with packet captures, and the paths to test for MTU problems.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from backends.state.relations import relations
 from backends.trace.ends import TraceEndpoint
 from backends.trace.evidence import MAX_REPLICAS, SMALL, Evidence, SizeTest, common, mesh_of
 
-#: Maximum number of packets followed, and of paths whose return direction gets full-size pings.
+#: Maximum number of test packets to track with captures, and of paths whose return direction gets full-size pings.
 _MAX_FOLLOWED, _MAX_RETURN_PATHS = 3, 12
 #: Number of paths through the routing mesh above which not every node is tested with every task.
 _MAX_MESH_PATHS = 64
@@ -27,26 +30,32 @@ _MAX_MESH_PATHS = 64
 _BRIDGE = re.compile(r"(vm|vir|lx[cd]|incus|xen)?br")
 #: Milliseconds after which a connection must have needed a second SYN.
 _RETRANSMITTED = 950.0
-#: Pings sent to catch a lost one.
+#: Number of pings to send when loss is intermittent, so that one of them is likely to be dropped.
 _LOSS_ATTEMPTS = 32
 
 
 @dataclass(frozen=True, slots=True)
 class SuspectPath:
-    """A packet to follow. ``port`` is minus the size for a ping, and ``receiver`` is ``None`` if it is not known."""
+    """A connection to investigate by sending a test packet from ``sender`` and capturing it along its path.
+
+    For a ping, ``port`` is the negated packet size, such as -84. ``receiver`` is ``None`` if it is not known.
+    """
 
     sender: TraceEndpoint
     address: str
     port: int
     receiver: TraceEndpoint | None = None
     succeeds: bool = False
-    """True to record the path of a connection that works."""
+    """True if the connection opens, and the test packet is sent only to learn which path it takes."""
     via: tuple[str, ...] = ()
-    """The IDs of other nodes that the packet may pass on its way to a host outside."""
+    """IDs of other nodes that may route the packet on its way to an external host."""
 
 
 def _connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, TraceEndpoint | None]]:
-    """Yields source, address and target of each tested connection. Virtual IPs come last, and have no target."""
+    """Yields (source, destination address, destination container or node) for each tested connection.
+
+    Virtual IPs and external hosts come last, with ``None`` as the third item.
+    """
     sources, direct = evidence.source.endpoints[:MAX_REPLICAS], set()
     for a in sources:
         for b in evidence.target.endpoints[:MAX_REPLICAS]:
@@ -60,7 +69,10 @@ def _connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, Trace
 
 
 def mesh_connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, TraceEndpoint]]:
-    """Yields load balancer, address and task of the routing mesh. Each of them is in at least one path."""
+    """Yields the routing mesh paths to test, as (a node's ingress load balancer, task address, task).
+
+    In a large swarm not every combination is tested, but every node and every task appears at least once.
+    """
     nodes, backends = evidence.target.endpoints[:MAX_REPLICAS], evidence.mesh_backends()
     for index, node in enumerate(nodes):
         share = min(len(backends), max(_MAX_MESH_PATHS // len(nodes), math.ceil(len(backends) / len(nodes))))
@@ -69,11 +81,11 @@ def mesh_connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, T
 
 
 def failing_paths(evidence: Evidence) -> list[SuspectPath]:
-    """Returns a few of the connections that got no reply, each between a different pair of nodes."""
+    """Picks a few failed connections to investigate with packet captures, each between a different pair of nodes."""
     chosen: dict[tuple[str, str], SuspectPath] = {}
     for a, address, b in (*_connections(evidence), *mesh_connections(evidence)):
         if b is None and evidence.protocol == "tcp" and any(one.sender == a for one in chosen.values()):
-            continue  # a virtual IP fails with its tasks
+            continue  # the virtual IP fails because a task does, and that task is already chosen
         for port in evidence.ports or (-SMALL,):
             call, ping = evidence.connected.get((a.name, address, port)), evidence.ping(a, address)
             fails = call is not None and (call.result != "open" or call.ms > _RETRANSMITTED)
@@ -84,7 +96,10 @@ def failing_paths(evidence: Evidence) -> list[SuspectPath]:
 
 
 def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
-    """Lists the namespaces that the packet may pass, and where it may rightly end up."""
+    """Prepares to send a test packet and capture it along its path.
+
+    The plan lists the network namespaces to capture in, and the addresses that count as the packet's destination.
+    """
     view, target, a = evidence.view, evidence.target, path.sender
     candidates = (*target.endpoints[:MAX_REPLICAS], *target.backends[:MAX_REPLICAS])
     ends = [a, *([path.receiver] if path.receiver is not None else candidates)]
@@ -137,7 +152,10 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
 
 
 def relays(routes: KnownRoutes, fate: PacketFate) -> tuple[str, ...]:
-    """Returns the nodes that are the packet's next router, or whose bridge may lead to its next hop, such as a VM."""
+    """Returns the IDs of other swarm nodes through which a test packet may have continued after it left its node.
+
+    A node qualifies if it has the packet's next-hop address, or has a VM bridge whose subnet contains that address.
+    """
 
     def is_relay(link: HostInterface) -> bool:
         is_bridge = _BRIDGE.match(link.name) is not None and not DOCKER_BRIDGE.fullmatch(link.name)
@@ -157,9 +175,10 @@ def _all_addresses(evidence: Evidence, endpoint: TraceEndpoint) -> set[str]:
 
 
 def size_tests(evidence: Evidence) -> dict[tuple[str, str], list[SizeTest]]:
-    """Plans full-size pings for each connection that works, by the name of its source and its address.
+    """Plans the MTU tests (full-size pings) for each working connection, by (source name, destination address).
 
-    A reply to a ping may be fragmented, unlike a TCP segment. So the return direction needs pings of its own.
+    The return direction gets its own pings. Ping replies do not test it, because they may be fragmented, unlike TCP
+    segments.
     """
     tests: dict[tuple[str, str], list[SizeTest]] = {}
     returning: set[tuple[str, str]] = set()
@@ -187,9 +206,10 @@ def size_tests(evidence: Evidence) -> dict[tuple[str, str], list[SizeTest]]:
 
 
 def length_filtered(evidence: Evidence, containers: Iterable[Rules]) -> list[SuspectPath]:
-    """Returns a TCP connection that works, if a firewall on its way may treat large segments differently.
+    """Returns a few working TCP connections to examine further, if any firewall rule matches on packet length.
 
-    Pings do not show that, and a trace sends no data.
+    Such a rule could drop large TCP segments. The other tests would miss that, because pings are not TCP and the test
+    connections send no data. ``containers`` holds the firewall rules inside the containers.
     """
     rules = (*containers, *(one.firewall for one in evidence.view.nodes.values()))
     if not any(" length " in text for one in rules for text in (one.nftables, *one.iptables.values())):
@@ -208,7 +228,10 @@ def _opened(evidence: Evidence, wanted: Callable[[ConnectResult], bool]) -> list
 
 
 def lost_size(evidence: Evidence, test: SizeTest) -> int:
-    """Returns the size at which pings vanish without an ICMP error although small ones arrive; 0 if none do."""
+    """Returns the size of a full-size ping that was silently dropped, although a small ping got a reply; otherwise 0.
+
+    If an ICMP error reported a smaller path MTU, the ping of that size is the one that counts.
+    """
     small, full = evidence.ping(test.sender, test.address), evidence.ping(test.sender, test.address, test.size)
     if full is not None and full.mtu:  # path MTU discovery works
         full = evidence.ping(test.sender, test.address, full.mtu)

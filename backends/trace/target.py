@@ -26,7 +26,7 @@ TASK, LISTENER = "task", "listener"
 CLOSES = "accepts connections, but closes them at once"
 #: Seconds for which a task may be starting before its health check counts as the cause.
 _STARTING = 15.0
-#: Parts of task errors that have a cause of their own.
+#: Substrings of task errors, and the specific cause to report for each.
 _TASK_ERRORS = {
     "bind: address already in use": FaultCause.PORT_CLASH,
     "port is already allocated": FaultCause.PORT_CLASH,
@@ -102,7 +102,10 @@ def not_running(pair: Pair, service: Service) -> NetworkFault:
 
 
 def _with_repair(pair: Pair, service: Service, fault: NetworkFault) -> NetworkFault:
-    """Adds the best repair of a service as the fix, and the next ones as evidence."""
+    """Adds suggested commands to the report that a service has no running task.
+
+    The most promising command becomes the report's fix. Up to two others are listed as alternatives.
+    """
     options, placement = list(repairs(pair.snapshot, service)), why_pending(service, pair.snapshot)
     if placement is not None:
         fault = replace(fault, evidence=(placement.summary, *fault.evidence))
@@ -138,7 +141,10 @@ def _start(pair: Pair) -> tuple[str, str]:
 
 
 def check_port(pair: Pair) -> HopOutcome:
-    """Checks the connection itself. If it fails, its followed packet gives the cause."""
+    """Checks whether the test connection to the destination port succeeded.
+
+    If it failed, the cause is taken from the packet captures of a test packet.
+    """
     call, fate = pair.connection, pair.fate
     where, protocol = _format_address(pair.address, pair.port), pair.evidence.protocol.upper()
     fault, seen = pair.lost(fate), fate.seen if fate is not None else ()
@@ -161,7 +167,7 @@ def check_port(pair: Pair) -> HopOutcome:
         message = f"Some packets from {pair.a.name} to {where} are lost: connections are slow or break."
         return failed(PORT, as_loss(pair, message, fate), f"{where} responds after {call.ms:.0f} ms", *seen)
     if call.result == "open" and call.closed:
-        why = "the server may not admit this client, or a proxy may have no backend; it did not wait for a request"
+        why = "closed before any request was sent: the server may reject this client, or a proxy may have no backend"
         return unknown(PORT, f"{where} {CLOSES}", why)
     if call.result == "open":
         return passed(PORT, f"{protocol} {where} responds", ms=call.ms)
@@ -173,7 +179,7 @@ def check_port(pair: Pair) -> HopOutcome:
     if is_silent_udp:
         if fate is not None and fate.delivered and not fate.unread and not fate.ended.is_balancer:
             return passed(PORT, f"UDP {where} accepts packets; it does not respond to empty ones")
-        why = (fate.unread or fate.where) if fate is not None else "its packet could not be followed"
+        why = (fate.unread or fate.where) if fate is not None else "the test packet could not be tracked"
         return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet", why)
     if pair.b is None and call.result == "refused":
         firewall = f"a firewall beyond {pair.node(pair.a)}"
@@ -189,21 +195,25 @@ def check_port(pair: Pair) -> HopOutcome:
         message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
         fault = pair.fault(FaultCause.NO_ANSWER, message, "", "", _see_log(pair))
         return failed(PORT, fault, f"{where}: {call.result}")
-    why = "its packet was not followed, or got through when it was sent again"
+    why = "cause unknown: the test packet could not be tracked, or a retry succeeded"
     return pair.fail(
         PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", "", "", why
     )
 
 
 def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
-    """Returns a better description of a firewall rule that Docker added because of ``enable_icc=false``."""
+    """Returns a clearer problem report if the connection is blocked because its bridge network has
+    ``enable_icc=false``.
+
+    ``fault`` is the original report, which names only the firewall rule that Docker added for that option.
+    """
     option = "com.docker.network.bridge.enable_icc"
     if fault.cause is not FaultCause.FIREWALL or fault.fix or pair.b is None:
         return None
     if not pair.networks or pair.networks[0].options.get(option) != "false":
         return None
     name = pair.networks[0].name
-    # Docker resolves a name on the first network by name, so the new one has to sort before the old one.
+    # Docker's DNS answers from the alphabetically first network, so the new name has to sort before the old one.
     new = unused_name(pair.snapshot, f"0-{name}")
     connect = (command_line("docker network connect", new, end.name) for end in (pair.a, pair.b))
     fix = "; ".join((command_line("docker network create", new), *connect))
@@ -297,7 +307,11 @@ def _frozen_fault(pair: Pair) -> NetworkFault:
 
 
 def refused_fault(pair: Pair, address: str) -> NetworkFault:
-    """Returns why the target refuses a connection to its ``address``, although the port has a listener."""
+    """Explains why the destination container refuses connections to ``address``, although a process listens on the
+    port.
+
+    For example, the process may listen only on IPv6, or on another of the container's addresses.
+    """
     assert pair.b is not None
     listeners = _listeners(pair.inside, pair) if pair.inside is not None else []
     if not listeners:

@@ -47,13 +47,14 @@ from backends.trace.queries import follow_queries
 _Response = TypeVar("_Response", bound=msgspec.Struct)
 #: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
 _WATCH_SHORT, _WATCH_MEDIUM, _WATCH_LONG = 0.5, 0.8, 4.0
-#: Failed connections of a client that a few earlier traces may have caused.
+#: Number of failed connections in a client's counters that a few earlier traces could have caused themselves.
 _OWN_FAILURES = 12
-#: Seconds after which an engine counts as hung. Half of what the doctor allows, since a trace has ten in all.
+#: Seconds after which an engine counts as hung. This is half of the doctor's timeout, since a trace should take 10 s.
 _ENGINE_TIMEOUT = 4.0
 #: Seconds that sniffing may take.
 _SNIFF_TIMEOUT = 5.0
-#: Seconds to wait for a connection. Many UDP services never reply, and a followed packet shows whether they got it.
+#: Seconds to wait for a connection. The UDP timeout is short: many services never reply, so a packet capture is used
+#: to check delivery instead.
 _CONNECT_TIMEOUTS = {"tcp": 2.0, "udp": 0.3}
 #: Packet sizes tried to find the path MTU, in bytes.
 _SIZES = (576, 1000, 1200, 1300, 1350, 1372, 1400, 1422)
@@ -61,7 +62,7 @@ _SIZES = (576, 1000, 1200, 1300, 1350, 1372, 1400, 1422)
 _FEW, _MANY = 10, 100
 #: Maximum number of ports tested if none was given.
 _MAX_PORTS = 6
-#: Maximum number of containers read because they share the network namespace of an end.
+#: Maximum number of containers read because they share the source's or destination's network namespace.
 _MAX_SIDECARS = 16
 #: Maximum number of other nodes from which an unreachable target is tested.
 _MAX_OTHER_NODES = 6
@@ -116,9 +117,10 @@ class Tester:
         return evidence
 
     def _with_local_addresses(self, endpoint: TraceEndpoint) -> TraceEndpoint:
-        """Returns ``endpoint`` with the addresses to test: IPv6 ones if such an address was typed.
+        """Returns a copy of ``endpoint`` with the IP addresses to test filled in.
 
-        The macvlan and ipvlan addresses of a task are visible only from inside its container.
+        IPv6 addresses are used if the user typed an IPv6 destination. A task's macvlan or ipvlan address is taken from
+        its container's interfaces, because Swarm does not report it.
         """
         inside, six = self._evidence.view.containers.get(endpoint.id), ":" in self._evidence.target.address
         links = [one for one in (inside.interfaces if inside else ()) if one.kind in LAN_DRIVERS]
@@ -180,7 +182,10 @@ class Tester:
         self._evidence.port_checks.update(results)
 
     async def _try_mesh(self) -> None:
-        """Tests each task behind the routing mesh from the nodes' load balancers: a connection gets only one task."""
+        """Tests the tasks behind a published port directly from the nodes' ingress load balancers.
+
+        A connection to the port itself reaches only one task, so it could miss a broken one.
+        """
         tests = []
         for balancer, paths in groupby(suspects.mesh_connections(self._evidence), lambda path: path[0]):
             hosts = [address for _, address, _ in paths]
@@ -188,7 +193,10 @@ class Tester:
         await asyncio.gather(*tests)
 
     async def _try_sizes(self) -> None:
-        """Sends full-size pings over each part of the connections that work, and finds out where they are lost."""
+        """Looks for MTU problems by sending full-size pings along each working connection.
+
+        If such a ping is lost, finds the largest size that gets through, and where the ping is dropped.
+        """
         evidence = self._evidence
         evidence.sizes = suspects.size_tests(evidence)
         tests = {(one.sender.name, one.address, one.size): one for path in evidence.sizes.values() for one in path}
@@ -217,7 +225,7 @@ class Tester:
             )
 
     async def _follow(self, path: suspects.SuspectPath) -> None:
-        for _ in range(2):  # a packet that vanishes without a reason may only have been missed
+        for _ in range(2):  # if no cause was found, the capture may just have missed the packet
             followed = await follow(self._inside, suspects.plan(self._evidence, path))
             if followed is None:
                 self._evidence.fates.pop((path.sender.name, path.address, path.port), None)
@@ -234,7 +242,11 @@ class Tester:
             self._evidence.stalls[path.sender.name, path.address] = fault
 
     async def _read_health(self, task: Task | None) -> None:
-        """Reads why a task ended. One that stops cleanly when Swarm finds it unhealthy gets no error."""
+        """Records the output of a stopped task's last health check, if that check failed.
+
+        The task's status is not enough: if Swarm stops an unhealthy container and it exits cleanly, the task has no
+        error.
+        """
         if task is None or not task.container_id:
             return
         with contextlib.suppress(BackendError, TimeoutError):
@@ -254,7 +266,7 @@ class Tester:
 
     async def _resolve(self, endpoint: TraceEndpoint) -> None:
         names = names_of(self._evidence.target)
-        # Without search domains too, which may capture the name.
+        # Also look up the name with a trailing dot, since a search domain may resolve it to a different host.
         names += [f"{host}." for host in names if self._evidence.target.host and "." in host and host[-1] != "."]
         if names:
             for named in (await self._request(endpoint, responses.LookupResults, "resolve", names=names)).named:
@@ -368,7 +380,9 @@ class Tester:
         self._evidence.port_checks.update(await ports_between(self._cluster, self._evidence.view, retry=False))
 
     async def _try_elsewhere(self) -> None:
-        """Tries the connection from other containers, to tell a faulty node from a faulty destination."""
+        """Tries the failed connection from containers on other nodes, to see whether the source or the destination is
+        broken.
+        """
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
         if target is None or not self._evidence.ports:
@@ -412,9 +426,10 @@ class Tester:
             self._evidence.nodes_after[node.node_id] = state
 
     async def _retest(self) -> None:
-        """Measures the loss of the first path between containers that loses pings.
+        """Measures packet loss with many pings, between the first two containers that lost any in the initial test.
 
-        On an encrypted network, the nodes count its ESP packets meanwhile: those cannot be followed.
+        On an encrypted network, both nodes also count IPsec (ESP) packets during the pings, because an individual
+        packet cannot be recognized once it is encrypted.
         """
         evidence, view = self._evidence, self._evidence.view
         paths = ((a, b, address) for a in self._from for b in self._to for address in evidence.addresses(a, b))
@@ -445,7 +460,10 @@ class Tester:
         await asyncio.gather(retest(), *map(sniff, ready))
 
     def _loses(self, endpoint: TraceEndpoint, address: str) -> bool:
-        """Returns whether some pings are lost, or all packets are. A host that only ignores pings does not count."""
+        """Returns whether the tests from ``endpoint`` to ``address`` showed partial or total packet loss.
+
+        A host that ignores all pings, but accepts or refuses connections, does not count as losing packets.
+        """
         ping = self._evidence.ping(endpoint, address)
         calls = {one.result for key, one in self._evidence.connected.items() if key[:2] == (endpoint.name, address)}
         return ping is not None and bool(ping.lost if ping.result == "ok" else not calls & {"open", "refused"})

@@ -1,4 +1,4 @@
-"""Explains a name that does not resolve in the client, and that nothing on the client's networks has."""
+"""Explains why a name does not resolve in a container, when no service or container on its networks has that name."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ _ANSWERS = ("ok", _NO_SUCH_NAME, "server failure", "refused by the server")
 async def diagnose(
     cluster: Cluster, snapshot: Snapshot, source: TraceEnd, client: TraceEndpoint, answer: responses.LookupResult
 ) -> HopOutcome | None:
-    """Returns the hop for the failed lookup ``answer``; ``None`` if it concerns a host outside Docker."""
+    """Explains the failed DNS lookup ``answer``, and returns the result of the connectivity test's DNS step.
+
+    Returns ``None`` if the name seems to belong to a host outside Docker, which other checks handle.
+    """
     name = answer.name
     is_dotted = "." in owners.canonical(name)
     elsewhere, near = owners.named(snapshot, name), nearest_name(snapshot, client, name)
@@ -41,7 +44,8 @@ async def diagnose(
     if answer.warning:
         return unknown(NAME, answer.warning)
     networks = [one for one in source.networks if one.name != DEFAULT_BRIDGE] if client.id else []
-    # Docker forwards unknown names, so a timeout may be that of the external server. It knows the client's own ID.
+    # Docker forwards unknown names, so a timeout may come from the external server. To test Docker's DNS server alone,
+    # look up the client's container ID, which it always knows.
     own = answer
     if networks and answer.result not in _ANSWERS:
         values = {"at": client.id, "limit": 1.0, "names": [client.id[:12]], "server": DOCKER_DNS}
@@ -86,7 +90,10 @@ async def _in_hosts_of_node(cluster: Cluster, pair: Pair) -> NetworkFault | None
 
 
 def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -> tuple[str, ...]:
-    """Returns the message, the fix, the node for the fix, and any number of lines of evidence."""
+    """Explains why Docker's DNS does not know a name. Returns (message, fix command, node to run it on, *detail lines).
+
+    ``elsewhere`` lists the services and containers that have this name on other networks. ``near`` has a similar name.
+    """
     source, client, name = pair.evidence.source, pair.a, pair.target.name
     start = f"{name} does not resolve in {source.name}"
     if not client.id:
@@ -96,7 +103,7 @@ def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -
         entry = f"{_HOST_NAME}:host-gateway"
         fix = command_line("docker service update --host-add", entry, source.service.name) if source.service else ""
         hint = "" if fix else f"start the container with --add-host {entry}"
-        return f"{start}: only Docker Desktop defines it by itself.", fix, "", hint
+        return f"{start}: only Docker Desktop defines it automatically.", fix, "", hint
     own = f"{source.name} is on {listing([one.name for one in source.networks]) or 'no network'}"
     if elsewhere:
         stack = source.service.stack if source.service is not None else ""
@@ -128,7 +135,10 @@ def _attach(pair: Pair, dns_name: DnsName) -> tuple[str, str]:
 
 
 def nearest_name(snapshot: Snapshot, client: TraceEndpoint, name: str) -> DnsName | None:
-    """Returns the entry that a misspelled ``name`` most likely means. Those on the client's networks come first."""
+    """Returns the Docker DNS name that the user most likely meant by the misspelled ``name``, if any.
+
+    Names on the client's own networks are preferred.
+    """
     wanted, entries = owners.canonical(name), list(owners.dns_names(snapshot))
     head, _, tail = wanted.removeprefix(owners.TASKS).partition(".")
     networks = {one.name.lower() for one in snapshot.networks.values()}

@@ -1,4 +1,4 @@
-"""Parses the URL of a trace."""
+"""Parses and validates the URL that the user wants to test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The hops of a URL before the proxy's route: the name, an address outside the swarm, the published port and TLS."""
+"""Checks the first steps of a request to a URL: DNS, any external load balancer, the published port, and TLS."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from backends.trace.url.logged import certificate_errors, last_errors, logged_fa
 
 Step = tuple[TraceHop, NetworkFault | None]
 NAME, OUTSIDE, PUBLISHED, TLS = "name", "outside", "published", "tls"
-#: Seconds before its expiry from which a certificate gets a remark, if that is the last third of its life.
+#: Warn about a certificate that expires within this many seconds, and is in the last third of its lifetime.
 _EXPIRES_SOON = 14 * 86400
 
 
@@ -56,7 +56,9 @@ def check_name(evidence: UrlEvidence) -> Step:
 
 
 def check_outside(evidence: UrlEvidence) -> Step:
-    """Checks the address that the name points at, such as a load balancer or CDN."""
+    """Checks the server that the URL's host resolves to, when that is not a swarm node but, say, a load balancer or
+    CDN.
+    """
     url, response, result = evidence.url, evidence.outside_response, evidence.connected.get(evidence.outside)
     subject = f"{url.host} points at {evidence.outside}, which is not a node of this swarm, and which"
     if is_address(url.host):
@@ -94,7 +96,8 @@ def check_published(evidence: UrlEvidence) -> Step:
         workload = workload_of(evidence.snapshot, evidence.front.service)
         return failed(PUBLISHED, stopped(evidence.snapshot, workload, RouteEffect.IGNORED).fault)
     front, response = evidence.to_front, evidence.response
-    # A small request may pass where a large response does not, and docker-proxy accepts for a port that is closed.
+    # A small request may pass where a large response does not, and docker-proxy accepts connections even if the
+    # container's port is closed.
     broken = response is not None and response.failed and not (evidence.dialled and response.failed == "response")
     if front is not None and front.fault is not None and (result != "open" or broken):
         fault, route = front.fault, evidence.unpublished
@@ -117,7 +120,10 @@ def check_published(evidence: UrlEvidence) -> Step:
 
 
 def _crash_loop(evidence: UrlEvidence) -> NetworkFault | None:
-    """Returns a fault if the tasks behind the port keep exiting. One of them may be running for a moment."""
+    """Reports a problem if the service that publishes the URL's port is in a crash loop.
+
+    A task that started within the last 10 seconds does not count as running, since it may be about to exit too.
+    """
     service = evidence.front.service if evidence.front is not None else None
     tasks = relations(evidence.snapshot).tasks_of(service.id) if service is not None else ()
     now = time.time()
@@ -181,7 +187,7 @@ def _certificate_hints(evidence: UrlEvidence, certificate: ServerCertificate) ->
 
 
 def edge_remarks(evidence: UrlEvidence) -> Iterator[NetworkFault]:
-    """Yields the problems before the proxy that do not stop this request."""
+    """Yields warnings for a URL that works: its port is closed on some addresses, or its certificate expires soon."""
     closed = [f"{evidence.place(one)} ({result})" for one, result in evidence.connected.items() if result != "open"]
     if closed and evidence.connected.get(evidence.outside or evidence.entry) == "open":
         message = (

@@ -1,4 +1,4 @@
-"""Turns the test results of the trace of a URL into a report."""
+"""Turns the raw results of testing a URL into a report for the user."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ from backends.trace.url.evidence import UrlEvidence
 
 @dataclass(frozen=True, slots=True)
 class UrlPath(TracedPath):
-    """The path of a request. Unlike a connection, it has not arrived just because a port is open."""
+    """The step-by-step result of an HTTP request. It counts as successful only if ``served``; an open port is not
+    enough.
+    """
 
     served: bool = False
 
@@ -62,7 +64,10 @@ def report(evidence: UrlEvidence) -> TraceReport:
 
 
 def is_explained(evidence: UrlEvidence) -> bool:
-    """Returns whether the evidence so far shows why the request to the swarm failed."""
+    """Returns whether the test results so far show why the HTTP request failed inside the swarm.
+
+    A certificate problem does not count, because the test request ignores certificate errors.
+    """
     return any(fault is not None and fault.cause is not FaultCause.CERTIFICATE for _, fault in _inside_steps(evidence))
 
 
@@ -85,7 +90,12 @@ def _inside_steps(evidence: UrlEvidence) -> list[Step]:
 
 
 def _root_fault(evidence: UrlEvidence, steps: list[Step]) -> NetworkFault | None:
-    """Returns the first fault in the swarm, except that a missing route explains a missing certificate."""
+    """Returns the first problem that the HTTP request ran into inside the swarm, such as a closed port or a missing
+    route.
+
+    A certificate problem is skipped if an external load balancer hides the certificate from clients, or if the proxy
+    has no route for the host and therefore no certificate for it.
+    """
     faults = {hop.name: fault for hop, fault in reversed(steps) if fault is not None}
     certificate = evidence.response.certificate if evidence.response is not None else None
     # Behind a load balancer or CDN, the client never sees this certificate.
@@ -95,12 +105,18 @@ def _root_fault(evidence: UrlEvidence, steps: list[Step]) -> NetworkFault | None
 
 
 def _is_ours(evidence: UrlEvidence) -> bool:
-    """Returns whether the swarm is known to be meant to serve the URL's host."""
+    """Returns whether this swarm is supposed to serve the URL's host name.
+
+    That is the case if a proxy route names the host, or if an unrecognized proxy was seen forwarding the request.
+    """
     return knows_host(evidence.routes, evidence.url.host) or (evidence.proxy is None and evidence.dialled is not None)
 
 
 def _cause(evidence: UrlEvidence, outer: NetworkFault | None, inner: NetworkFault | None) -> NetworkFault | None:
-    """Chooses between a fault before the swarm and one in it."""
+    """Chooses which of two problems to report as the reason why a URL fails.
+
+    ``outer`` was found outside the swarm, in DNS or at an external load balancer. ``inner`` was found inside the swarm.
+    """
     if not evidence.outside:
         # Users may resolve a name that the client does not.
         return (
@@ -114,7 +130,11 @@ def _cause(evidence: UrlEvidence, outer: NetworkFault | None, inner: NetworkFaul
 
 
 def _hops(before: list[Step], inside: list[Step], inner: NetworkFault | None, *, served: bool) -> tuple[TraceHop, ...]:
-    """Returns the hops. A failed hop in the swarm is unknown if it did not stop the request, or follows the cause."""
+    """Returns the result of each step of a URL test, for display.
+
+    A failed step inside the swarm is shown as unknown if the request succeeded anyway, or if the step comes after the
+    one that caused the failure.
+    """
     hops, explained = [hop for hop, _ in before], False
     for hop, fault in inside:
         if hop.result is HopResult.FAIL and (served or (explained and hop.name != proxy.RESPONSE)):
@@ -145,7 +165,7 @@ def _summary(evidence: UrlEvidence, hops: tuple[TraceHop, ...], *, served: bool)
 
 
 def _status(evidence: UrlEvidence, fault: NetworkFault | None) -> str:
-    """Gives the error status that the client gets, unless the fault's message has it."""
+    """Returns a note such as ``the client gets status 502``; empty if ``fault.message`` already has that status."""
     response = evidence.outside_response if evidence.outside else evidence.response
     if fault is None or response is None or response.status < 400 or str(response.status) in fault.message:
         return ""
@@ -159,7 +179,7 @@ def _impact(
     inner: NetworkFault | None,
     inside: list[Step],
 ) -> str:
-    """Says what else is wrong with the URL, or how far it works."""
+    """Returns a note to show with a URL's main problem: a second problem, or which part of the path still works."""
     if fault is None:
         return ""
     later = [

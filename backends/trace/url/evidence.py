@@ -1,4 +1,4 @@
-"""What the trace of a URL observed, and the lookups that relate its addresses to services."""
+"""The raw results of testing a URL, and functions that find the node, service or container behind an IP address."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from backends.trace.url.http import lacks_tls, refuses_name
 
 @dataclass(frozen=True, slots=True)
 class AddressUser:
-    """The service or standalone container that has an address."""
+    """The service or standalone container that an IP address belongs to, and the network that the address is on."""
 
     key: Key
     network: Network | None
@@ -30,7 +30,7 @@ class AddressUser:
 
 @dataclass(slots=True)
 class UrlEvidence:
-    """Raw results of the trace of a URL. A test that did not run is ``None`` or absent."""
+    """Raw results of testing a URL. The result of a test that did not run is ``None`` or empty."""
 
     snapshot: Snapshot
     url: TracedUrl
@@ -44,41 +44,46 @@ class UrlEvidence:
     connected: dict[str, str] = field(default_factory=dict)
     """The result of connecting from the client to the URL's port, by address."""
     outside: str = ""
-    """The address that the client uses, if it is not in the swarm."""
+    """The IP address that the URL's host resolves to, if it is outside the swarm, such as a CDN's; otherwise empty."""
     outside_response: WebResponse | None = None
     entry: str = ""
-    """The address in the swarm to which the request is sent."""
+    """The IP address of the swarm node or container to which the test request is sent."""
     response: WebResponse | None = None
     front: TraceEnd | None = None
-    """The service or container behind ``entry``: a proxy, or the server itself."""
+    """The service or container that receives the request first: a reverse proxy, or the web server itself."""
     front_port: int = 0
     proxy: ReverseProxy | None = None
-    """Set if the labels of ``front`` are understood."""
+    """Set if ``front`` is a reverse proxy whose routing labels dnet-tui can parse, such as Traefik."""
     unpublished: ProxyRoute | None = None
-    """A route for the URL on a port of a proxy, if nothing publishes that port."""
+    """A proxy route that would serve the URL if the proxy published the URL's port. Set only if nothing publishes it.
+    """
     routes: list[ProxyRoute] = field(default_factory=list)
     forwardings: dict[str, Forwarding] = field(default_factory=dict)
-    """What each container of ``front`` did during the request, by name."""
+    """What a packet capture showed in each proxy container, by name: whether it got the request and where it sent it.
+    """
     node_states: dict[str, NodeNetState] = field(default_factory=dict)
-    """The state of the ``passed_nodes`` by ID. Read only if the response ``is_unconfirmed``."""
+    """Network state of the nodes that the request passed through, by node ID.
+
+    Read only if the response may have come from the wrong server, to look for a NAT rule that redirected the request.
+    """
     sender: TraceEndpoint | None = None
-    """The container of ``front`` that handled the request, or else the first."""
+    """The proxy container that handled the request; if that is unknown, the first one that can be inspected."""
     dialled: ConnectResult | None = None
-    """The connection on which ``sender`` forwarded the request, or tried to."""
+    """The connection that the proxy container opened, or tried to open, to forward the request to its backend."""
     backend: TraceEnd | None = None
     backend_port: int = 0
     backend_connections: dict[tuple[str, str], ConnectResult] = field(default_factory=dict)
-    """Connection tests by the names of the containers of the proxy and of the backend."""
+    """Results of test connections from the proxy to the backend, by (proxy container name, backend container name)."""
     backend_response: WebResponse | None = None
-    """The backend's response to the same request from the proxy's network namespace."""
+    """The response when the same request is sent directly to the backend, from the proxy's network namespace."""
     backend_uses_tls: bool = False
     """True if the backend completed a TLS handshake on the port on which a plain request failed."""
     to_front: TraceReport | None = None
     to_backend: TraceReport | None = None
     log: tuple[str, ...] = ()
-    """Recent errors in the log of ``front``."""
+    """Recent error lines from the log of the proxy or web server (``front``)."""
     startup_log: tuple[str, ...] = ()
-    """The errors among the first lines of that log. Read only if there is a problem with the certificate."""
+    """Error lines from the start of the proxy's log. Read only if there is a problem with the certificate."""
 
     @property
     def request(self) -> RoutedRequest:
@@ -86,7 +91,11 @@ class UrlEvidence:
 
     @property
     def route(self) -> ProxyRoute | None:
-        """The route that the labels select, unless the request was seen to go to another service."""
+        """The reverse proxy route that matches the URL, according to the services' labels.
+
+        ``None`` if no route matches, or if a packet capture showed that the proxy sent the request to a different
+        service.
+        """
         route = chosen_route(self.routes, self.request)
         if route is not None and route.backend is not None and self.forwarding.address:
             owner = address_user(self.snapshot, self.forwarding.address, self.sender)
@@ -99,12 +108,14 @@ class UrlEvidence:
 
     @property
     def watched(self) -> bool:
-        """True if every container that can have received the request was watched."""
+        """True if packets were captured in every container of the proxy or web server during the request."""
         return self.front is not None and 0 < len(self.forwardings) == len(self.front.endpoints)
 
     @property
     def is_unconfirmed(self) -> bool:
-        """True if a server responded, but ``front`` was not seen to get the request."""
+        """True if some server responded, but no packet capture showed the request arriving at the expected proxy or
+        server.
+        """
         response = self.response
         if (
             self.front is None
@@ -121,7 +132,9 @@ class UrlEvidence:
 
     @property
     def is_empty_page(self) -> bool:
-        """True if Caddy itself responded as it does to a request that no directive handles."""
+        """True if Caddy sent an empty 200 response without forwarding the request, as it does when no directive
+        matches.
+        """
         is_own = self.proxy is not None and self.proxy.kind == CADDY and self.watched and not self.forwarding.address
         return is_own and self.response is not None and (self.response.status, self.response.received) == (200, 0)
 
@@ -130,7 +143,7 @@ class UrlEvidence:
         return self.front.name if self.front is not None else self.place(self.entry)
 
     def place(self, address: str) -> str:
-        """Returns the name of the node that has an address, or else the address."""
+        """Returns the name of the node that has the IP ``address``, or the address itself if no node has it."""
         if (node_id := self.nodes.get(address)) is None:
             return address
         return relations(self.snapshot).node_names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
@@ -141,7 +154,7 @@ class UrlEvidence:
 
 
 def node_addresses(snapshot: Snapshot) -> dict[str, str]:
-    """Returns the ID of each node by its address, the connected node first."""
+    """Maps each node's IP address to its node ID. The node that dnet-tui is connected to comes first."""
     addresses = {} if snapshot.nodes else {"127.0.0.1": snapshot.node_id}
     for node in sorted(
         snapshot.nodes.values(), key=lambda one: (one.id != snapshot.node_id, one.state != "ready", one.name)
@@ -154,7 +167,10 @@ def node_addresses(snapshot: Snapshot) -> dict[str, str]:
 
 
 def publisher(snapshot: Snapshot, port: int, node_id: str | None) -> tuple[Key, int] | None:
-    """Returns what publishes a TCP port on a node, or on any for ``None``, and the port in its container."""
+    """Returns (service or container, container port) for the published TCP ``port``; ``None`` if it is not published.
+
+    Only ports published on the node ``node_id`` count, or those on any node if ``node_id`` is ``None``.
+    """
     for published in relations(snapshot).ports:
         is_there = node_id is None or not published.node_ids or node_id in published.node_ids
         if (published.port, published.protocol) == (port, "tcp") and is_there:
@@ -164,7 +180,7 @@ def publisher(snapshot: Snapshot, port: int, node_id: str | None) -> tuple[Key, 
 
 
 def address_user(snapshot: Snapshot, address: str, seen_from: TraceEndpoint | None) -> AddressUser | None:
-    """Returns what has an address on a Docker network, as seen from a container."""
+    """Returns the service or container that the container ``seen_from`` would reach at the IP ``address``, if any."""
     if seen_from is None:
         return None
     owner = owner_of(snapshot, address, seen_from)

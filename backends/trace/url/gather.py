@@ -1,4 +1,4 @@
-"""Runs the tests of the trace of a URL."""
+"""Tests a URL: sends an HTTP request, observes how the reverse proxy forwards it, and tests each step of its path."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from backends.trace.url.evaluate import is_explained
 from backends.trace.url.evidence import UrlEvidence, address_user, node_addresses, publisher
 from backends.trace.url.http import RESPONSE_SECONDS, has_bad_tls, is_served
 
-#: Seconds for a connection, and for the request before the tests of its path begin.
+#: Connection timeout in seconds, and how long to wait for the response before the tests of its path begin anyway.
 _CONNECT_SECONDS, _SLOW_SECONDS = 1.2, 1.0
 #: Seconds after which tests are abandoned if the outcome is clear, and if it is not.
 _HEALTHY_SECONDS, _FAILING_SECONDS = 1.8, 8.0
@@ -53,7 +53,7 @@ _LOG_ERROR = re.compile(r"\bERR\b|\[(error|crit|alert)\]|level\W+error", re.IGNO
 
 
 def _errors(lines: Iterable[str]) -> tuple[str, ...]:
-    """Returns the errors of a log without colours, and without the queries of URLs, which may hold tokens."""
+    """Returns the error lines of a log, without colour codes and without URL query strings, which may hold tokens."""
     # caddy-docker-proxy logs all the sites that it removes in one line.
     parts = (part for line in lines for part in re.split(r"(?=\[ERROR\]  Removing)", line))
     plain = (re.sub(r"\x1b\[[\d;]*m|\?\S+", "", part) for part in parts)
@@ -61,18 +61,21 @@ def _errors(lines: Iterable[str]) -> tuple[str, ...]:
 
 
 class UrlTester:
-    """Sends the request of a trace, and tests the path that it takes."""
+    """Sends a test request to a URL, and tests each step of its path: DNS, published port, proxy and backend."""
 
     def __init__(self, cluster: Cluster, evidence: UrlEvidence, source: Key) -> None:
         self._cluster, self._evidence, self._source = cluster, evidence, source
         self._marker = secrets.token_hex(8)
         self._tasks: list[asyncio.Task[Any]] = []
         self._traces: list[asyncio.Task[Any]] = []
-        """The tasks that trace a part of the path. They take longest, and matter only if there is no other cause."""
+        """The asyncio tasks that run a full connectivity test, from client to proxy or from proxy to backend.
+
+        They are the slowest tests, so they get extra time only if the request failed and no other test has shown why.
+        """
         self._reachable: set[str] = set()
 
     async def run(self, node_ids: Iterable[str]) -> None:
-        """Fills in the evidence. Never raises ``BackendError``."""
+        """Runs all tests of the URL and stores the results in the ``UrlEvidence``. Never raises ``BackendError``."""
         evidence = self._evidence
         try:
             files = self._start(read_static_files(self._cluster))
@@ -124,7 +127,9 @@ class UrlTester:
             await asyncio.gather(*map(self._find_addresses, self._reachable))
 
     async def _find_addresses(self, node_id: str) -> None:
-        """Recognizes a node's other addresses, such as its public one."""
+        """Checks whether the URL's host resolves to an address of this node that Swarm does not know, such as its
+        public IP.
+        """
         state = await self._cluster.inside.request(node_id, responses.NodeNetState, "node", timeout=1.0)
         evidence, interfaces = self._evidence, [one for one in state.interfaces if one.name != "lo"] if state else []
         for address in evidence.addresses:
@@ -140,7 +145,11 @@ class UrlTester:
         )
 
     async def _choose_entry(self) -> None:
-        """Connects to the host's addresses and to the nodes, and picks the first that accepts, as a browser does."""
+        """Chooses the IP address in the swarm to send the request to, and stores it in ``evidence.entry``.
+
+        Like a browser, it prefers the first of the host's addresses that accepts a connection. If the host resolves
+        only to addresses outside the swarm, it chooses a node that publishes the port.
+        """
         evidence, port = self._evidence, self._evidence.url.port
         inside = [one for one in evidence.addresses if self._is_in_swarm(one)]
         covered = {evidence.nodes.get(one) for one in inside}
@@ -209,9 +218,9 @@ class UrlTester:
             self._get(evidence.client, evidence.entry, evidence.url.port, tls=evidence.url.tls, insecure=True)
         )
         await asyncio.wait([request], timeout=_SLOW_SECONDS)
-        # The request may arrive after the watch, or have its marker split between two packets.
+        # The capture can miss a request that arrives late, or whose marker is split between two packets.
         is_conclusive = request.done() and (evidence.url.tls or len(evidence.url.target) < _SHORT_TARGET)
-        # The later tests connect from the proxy too, so the watch must end first.
+        # The later tests connect from the proxy too, so the capture must end first.
         for node_id in {one.node_id for one in senders if one.name in ready}:
             self._start(self._cluster.inside.request(node_id, Forwarding, "http_unwatch", marker=self._marker))
         await asyncio.gather(*watches)
@@ -262,7 +271,11 @@ class UrlTester:
     # -- from the proxy to the backend -----------------------------------------------------------------------
 
     def _find_backend(self, senders: Sequence[TraceEndpoint]) -> None:
-        """Learns the backend from the request's own connection, else from the labels, else from a failed connection."""
+        """Determines the backend service and port to which the reverse proxy forwards the request.
+
+        A packet capture of the forwarded request is the best source. Without one, the routing labels are used, or else
+        a connection that the proxy failed to open during the request.
+        """
         evidence, snapshot = self._evidence, self._evidence.snapshot
         route, failing = evidence.route, not is_served(evidence.response)
         labelled = route.backend.key if route is not None and route.backend is not None else None
@@ -273,7 +286,7 @@ class UrlTester:
             if seen.address:
                 dials = [(sender, responses.ConnectResult(host=seen.address, port=seen.port, result="open"))]
                 break
-            # A connection that is still waiting cannot be that of a request that has had its response.
+            # If our request already has its response, a connection that is still pending belongs to another request.
             failures = ("refused", "timed out") if labelled is not None or evidence.response is None else ("refused",)
             dials += [(sender, one) for one in seen.dials if failing and one.result in failures]
         owners = [owner.key if (owner := address_user(snapshot, one.host, by)) else None for by, one in dials]
@@ -338,7 +351,7 @@ class UrlTester:
         await asyncio.gather(ask_backend(), *map(connect, evidence.front.endpoints[:_MAX_SENDERS]))
 
     async def _read_ports(self) -> None:
-        """Computes the routes again, with the ports on which the services in question listen."""
+        """Reads which ports the backend services listen on, and checks the proxy's routes against those ports."""
         evidence = self._evidence
         routes = (evidence.route, ignored_route(evidence.routes, evidence.request))
         keys = [one.backend.key for one in routes if one is not None and one.backend is not None]
@@ -372,7 +385,10 @@ class UrlTester:
         evidence.log = _errors(line.text for line in lines if applies(line)) + down
 
     async def _read_startup_log(self) -> None:
-        """A proxy says only once, when it starts, that it cannot load its certificates or their resolver."""
+        """Reads the errors at the start of the proxy's log.
+
+        A proxy logs only once, at startup, that it cannot load its certificates or set up its certificate resolver.
+        """
         evidence, lines = self._evidence, list[str]()
         if evidence.sender is None or (key := self._key_of(evidence.sender)) is None:
             return
@@ -421,7 +437,7 @@ class UrlTester:
         limit: float = RESPONSE_SECONDS,
     ) -> WebResponse | None:
         url = self._evidence.url
-        # Only the request to the entry is watched for.
+        # The packet captures look only for the request that is sent to ``entry``.
         watched = address == self._evidence.entry
         marker = self._marker if watched else "trace"
         values = {"host": url.host, "authority": url.authority, "target": url.target, "marker": marker}

@@ -16,7 +16,7 @@ RESPONSE_SECONDS = 5.0
 
 
 def is_served(response: WebResponse | None) -> bool:
-    """Returns whether a response is a page, a redirect or a request to log in."""
+    """Returns whether an HTTP response counts as a success: its status is below 400, or is 401 (login required)."""
     return response is not None and not response.failed and (response.status < 400 or response.status == 401)
 
 
@@ -27,7 +27,7 @@ def status_text(status: int) -> str:
 
 
 def redirect(url: TracedUrl, response: WebResponse) -> TracedUrl | None:
-    """Returns the target of a redirect, if it is a URL that can be shown."""
+    """Returns the URL that a response redirects to; ``None`` if it is not a redirect to a valid HTTP or HTTPS URL."""
     with suppress(ValueError):
         if 300 <= response.status < 400 and response.location:
             target = parse_url(urljoin(f"{url.scheme}://{url.authority}{url.target}", response.location))
@@ -36,7 +36,10 @@ def redirect(url: TracedUrl, response: WebResponse) -> TracedUrl | None:
 
 
 def loops(url: TracedUrl, response: WebResponse) -> bool:
-    """Returns whether the URL redirects to itself. With a cookie, the next response may differ."""
+    """Returns whether the URL redirects to itself forever.
+
+    A redirect that sets a cookie does not count, because the next request may then get a different response.
+    """
     return redirect(url, response) == url and not response.sets_cookie
 
 
@@ -45,7 +48,7 @@ def outcome(url: TracedUrl, response: WebResponse) -> str:
     if response.failed == "certificate":
         return "was not sent the request, as its certificate could not be verified"
     if response.failed == "body":
-        how = "stalls" if response.error == "timed out" else "breaks off"
+        how = "stalls" if response.error == "timed out" else "is cut off"
         return f"responds with {status_text(response.status)}, but the body {how} after {response.received} bytes"
     if response.failed == "response" and response.error == "timed out":
         return f"accepts the connection, but does not respond within {RESPONSE_SECONDS:g} s"
@@ -60,22 +63,25 @@ def outcome(url: TracedUrl, response: WebResponse) -> str:
 
 
 def refuses_name(response: WebResponse) -> bool:
-    """Returns whether the server ended the handshake as Caddy, Traefik and nginx do for a name without certificate."""
+    """Returns whether the TLS handshake failed in a way that means the server has no certificate for the host name.
+
+    Caddy, Traefik and nginx send an "internal error" or "unrecognized name" alert in that case.
+    """
     return response.failed == "tls" and response.error.endswith(("internal error", "unrecognized name"))
 
 
 def lacks_tls(response: WebResponse) -> bool:
-    """Returns whether the server replied to the handshake in another protocol."""
+    """Returns whether the server replied to the TLS handshake in another protocol, such as plain HTTP."""
     return response.error in ("wrong version number", "record layer failure", "packet length too long")
 
 
 def has_bad_tls(host: str, response: WebResponse) -> bool:
-    """Returns whether the handshake failed, or showed a certificate that has a problem."""
+    """Returns whether the TLS handshake failed, or the server's certificate is not valid for ``host``."""
     return response.failed == "tls" or bool(response.certificate and certificate_problem(host, response.certificate))
 
 
 def certificate_problem(host: str, certificate: ServerCertificate) -> str:
-    """Says what is wrong with a certificate, as the rest of a sentence about it; empty if nothing is known to be."""
+    """Describes what is wrong with a certificate, such as ``is for a.com, not for b.com``; empty if nothing is."""
     if certificate.subject == "TRAEFIK DEFAULT CERT":
         return f"is Traefik's default one: Traefik has none for {host}"
     if certificate.ends < certificate.now:

@@ -1,4 +1,4 @@
-"""Causes that a reverse proxy names in its log."""
+"""Searches a reverse proxy's log for errors that explain why a URL fails."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ _FILE_ERROR = re.compile(
 
 
 def _error_in(line: str) -> str:
-    """Returns the error of a line in any of Traefik's formats, without the other fields."""
+    """Extracts the error message from a Traefik log line, in text or JSON format; empty if there is none."""
     match = re.search(r'(?:error|msg)(?:=|":)"((?:[^"\\]|\\.)*)"', line) or re.search(r"\bERR (.+?) \w+=", line)
     return match[1].replace('\\"', "") if match else ""
 
 
 def _mentions(route: ProxyRoute) -> tuple[re.Pattern[str], re.Pattern[str]]:
-    """Returns the patterns of Traefik's lines about a router, and about the containers that have its labels."""
+    """Returns two regexes that find Traefik's log lines about ``route``: by router name, and by container name."""
     owner = route.owner.name
     router = re.compile(rf"routerName\W{{1,3}}([\w-]+-)?{re.escape(route.name)}@")
     # Traefik appends the ID of the task or container to the name.
@@ -38,7 +38,7 @@ def _mentions(route: ProxyRoute) -> tuple[re.Pattern[str], re.Pattern[str]]:
 
 
 def last_errors(evidence: UrlEvidence) -> list[str]:
-    """Returns the proxy's last errors, without those that are about other routes."""
+    """Returns the last two errors in the proxy's log, skipping errors about routes other than the URL's."""
     own = _mentions(evidence.route) if evidence.route is not None else ()
     lines = (
         one for one in evidence.log if not own or not _ABOUT_A_ROUTE.search(one) or any(p.search(one) for p in own)
@@ -47,7 +47,7 @@ def last_errors(evidence: UrlEvidence) -> list[str]:
 
 
 def provider_fault(evidence: UrlEvidence, proxy: ReverseProxy) -> NetworkFault | None:
-    """Returns a fault if the proxy's log says that it cannot read the swarm."""
+    """Reports a problem if the proxy's log says that it cannot list the swarm's services through the Docker API."""
     errors = [one for one in evidence.log if _PROVIDER_ERROR.search(one)]
     if not errors:
         return None
@@ -83,7 +83,10 @@ def provider_fault(evidence: UrlEvidence, proxy: ReverseProxy) -> NetworkFault |
 
 
 def logged_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault | None:
-    """Returns the error that the proxy logged about a route or its service, unless it may have been corrected since."""
+    """Reports a problem if the proxy's log says that it rejected the labels that define ``route``.
+
+    An error about a Traefik router may be ignored if the service has just changed, since the change may have fixed it.
+    """
     owner = route.owner.name
     if route.proxy.kind != TRAEFIK:
         return _caddy_fault(evidence, route)
@@ -118,7 +121,10 @@ def _caddy_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault | Non
 
 
 def stale_note(evidence: UrlEvidence) -> str:
-    """Says that Traefik may not have seen the last change of the route's service; empty if it should have."""
+    """Returns a note that Traefik may not have picked up a recent change to the route's service yet.
+
+    Returns an empty string if the change is older than Traefik's polling interval.
+    """
     route, proxy = evidence.route, evidence.proxy
     service = evidence.snapshot.services.get(route.owner.key.id) if route is not None else None
     if service is None or proxy is None or proxy.kind != TRAEFIK:
@@ -131,7 +137,7 @@ def stale_note(evidence: UrlEvidence) -> str:
 
 
 def middleware_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault | None:
-    """Returns the last error that Traefik logged about a middleware of the route."""
+    """Reports the last error that Traefik logged about one of the route's middlewares, if any."""
     for line in reversed(evidence.log):
         name, error = re.search(r"middlewareName\W{1,3}([\w.-]+)", line), _error_in(line)
         if name and error and name[1] in (one.partition("@")[0] for one in route.middlewares):
@@ -141,7 +147,11 @@ def middleware_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault |
 
 
 def certificate_errors(evidence: UrlEvidence, resolver: str) -> list[str]:
-    """Returns the last error about obtaining the host's certificate, and the last about loading any from a file."""
+    """Returns up to two certificate errors from the proxy's log.
+
+    One is the latest error about obtaining a certificate for the URL's host. The other is the latest about loading a
+    certificate file.
+    """
     lines = (*evidence.startup_log, *evidence.log)
     about_host = [one for one in lines if evidence.url.host in one and re.search("(?i)acme|certificate", one)]
     skipped = [one for one in lines if resolver and resolver in one and "is skipped" in one]

@@ -1,4 +1,7 @@
-"""Decides whether a response came from the service behind the URL's port. Only then may that service be blamed."""
+"""Checks whether an HTTP response really came from the service that publishes the URL's port.
+
+A NAT rule or another program may have taken the request instead. The service must not be blamed in that case.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,11 @@ _KUBERNETES = re.compile(r"\b(KUBE|CNI)-|\bkube-proxy\b")
 
 
 def bypass_steps(evidence: UrlEvidence, response: WebResponse) -> list[Step]:
-    """Returns the hops of a request to which something other than ``front`` responded, or may have; else none."""
+    """Returns the test steps to report if the response did not, or may not, come from the service that publishes the
+    port.
+
+    For example, a NAT rule may have redirected the request. Returns an empty list if there is no sign of that.
+    """
     if not evidence.is_unconfirmed:
         return []
     front, is_missed, fault = evidence.front_name, _is_missed(evidence), _redirection(evidence)
@@ -43,13 +50,17 @@ def is_bypassed(evidence: UrlEvidence) -> bool:
 
 
 def bypass_remarks(evidence: UrlEvidence) -> list[NetworkFault]:
-    """Returns the NAT rule that took a request which was served all the same."""
+    """Returns a warning if a NAT rule redirected the request to a different server. Used when the request succeeded."""
     fault = _redirection(evidence) if evidence.is_unconfirmed and _is_missed(evidence) else None
     return [fault] if fault is not None else []
 
 
 def qualified(evidence: UrlEvidence, response: WebResponse, step: Step) -> Step:
-    """Withdraws the blame for a missing route if any proxy may have sent the response."""
+    """Downgrades a "proxy has no route" failure to "unknown" if the response may have come from a different proxy.
+
+    That is the case if the request was not seen arriving at the expected proxy, and a node's NAT rules could not be
+    checked. Any other ``step`` is returned unchanged.
+    """
     hop, fault = step
     if fault is None or hop.name != ROUTE or not evidence.is_unconfirmed or not is_unrouted(evidence, response):
         return step
@@ -57,20 +68,21 @@ def qualified(evidence: UrlEvidence, response: WebResponse, step: Step) -> Step:
     unread = [id for id, one in decisions.items() if one is None or one.outcome is FirewallOutcome.UNKNOWN]
     if not unread:
         return step
-    why = f"its tasks could not be watched, nor the NAT rules of {evidence.snapshot.node_name(unread[0])} read"
+    why = f"could not capture traffic at its tasks or read the NAT rules on {evidence.snapshot.node_name(unread[0])}"
     text = f"the response may not be from {evidence.front_name} ({why}). If it is: {fault.message[:-1]}"
-    return unknown(ROUTE, text, *fault.evidence, *([f"if it is, run: {fault.fix}"] if fault.fix else []))
+    advice = [f"if the response is from {evidence.front_name}, run: {fault.fix}"] if fault.fix else []
+    return unknown(ROUTE, text, *fault.evidence, *advice)
 
 
 def _is_missed(evidence: UrlEvidence) -> bool:
-    """Returns whether no running container of ``front`` got the request."""
+    """Returns whether packet captures prove that no container of the expected proxy or server got the request."""
     assert evidence.front is not None
     watches = (evidence.forwardings.get(one.name) for one in evidence.front.endpoints)
     return all(one is not None and one.missed for one in watches)
 
 
 def _decision(evidence: UrlEvidence, node_id: str) -> Decision | None:
-    """Takes the request's first packet through the rules of a node; ``None`` if they were not read."""
+    """Evaluates a node's firewall and NAT rules for the request's first packet; ``None`` if they were not read."""
     state, client, entry = evidence.node_states.get(node_id), evidence.client, evidence.entry
     if state is None:
         return None
@@ -88,7 +100,7 @@ def _decision(evidence: UrlEvidence, node_id: str) -> Decision | None:
 
 
 def _redirection(evidence: UrlEvidence) -> NetworkFault | None:
-    """Returns the first NAT rule, other than Docker's, that sends the request elsewhere than to the routing mesh."""
+    """Reports the first non-Docker NAT rule that diverts the request away from the published port, if there is one."""
     port = evidence.url.port
     for node_id in evidence.passed_nodes:
         decision = _decision(evidence, node_id)
@@ -107,7 +119,7 @@ def _redirection(evidence: UrlEvidence) -> NetworkFault | None:
             )
         message = (
             f"A NAT rule on {node} redirects port {port} of {evidence.entry} to port {new_port} of {address}, "
-            f"ahead of {evidence.front_name}."
+            f"before the request reaches {evidence.front_name}."
         )
         return node_fault(FaultCause.FIREWALL, node, message, fix, *filter(None, (rule.rule, note)))
     return None

@@ -1,6 +1,7 @@
-"""The hops of a URL from the proxy's route to the backend's response.
+"""Checks the steps of an HTTP request from the reverse proxy's route to the backend's response.
 
-A problem in the labels is a cause only if the response and the proxy's connections agree with it.
+A mistake in a service's routing labels is reported as the cause of a failure only if the response, and the connections
+that the proxy was seen to open, confirm it.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from backends.trace.url.logged import last_errors, logged_fault, middleware_faul
 from backends.trace.url.scheme import scheme_fault
 
 ROUTE, NETWORK, BACKEND_PORT, BACKEND, RESPONSE = "route", "proxy network", "backend port", "backend", "response"
-#: Hops of the trace from the proxy to the backend that the hops here replace, or that a proxy does not take.
+#: Steps of the proxy-to-backend connectivity test that are hidden: this module checks them, or they do not apply.
 _REPLACED = frozenset({"network", "name", "client", PORT})
 #: Causes that cannot affect a proxy that connects to an address.
 _CLIENT_CAUSES = frozenset(
@@ -75,13 +76,16 @@ def proxy_steps(evidence: UrlEvidence, response: WebResponse) -> Iterator[Step]:
 
 
 def is_unrouted(evidence: UrlEvidence, response: WebResponse) -> bool:
-    """Returns whether the response is the proxy's own for a request without a route."""
+    """Returns whether the reverse proxy itself responded because it has no route for the URL, as with Traefik's 404
+    page.
+    """
     if evidence.proxy is None or evidence.forwarding.address:
         return False
     route = evidence.route
     if evidence.proxy.kind != TRAEFIK:
         is_dropped = route is None or bool(provider_fault(evidence, evidence.proxy) or logged_fault(evidence, route))
-        # A site that only forwards never responds by itself, but has no certificate until it has obtained one.
+        # A site that only forwards never sends the empty page, so that page means the site is missing. A refused
+        # handshake does not prove that: the site may exist, but not have its certificate yet.
         only_forwards = (
             route is not None and route.backend is not None and route.scheme == "http" and not route.middlewares
         )
@@ -98,12 +102,15 @@ def is_unrouted(evidence: UrlEvidence, response: WebResponse) -> bool:
 
 
 def _is_gateway_error(evidence: UrlEvidence, response: WebResponse) -> bool:
-    """Returns whether the proxy got no response from the backend."""
+    """Returns whether the request failed, for example with 502, because the proxy got no response from its backend."""
     return not evidence.forwarding.status and (response.status in (500, 502, 503, 504) or response.failed == "response")
 
 
 def closed_port_fault(evidence: UrlEvidence) -> NetworkFault | None:
-    """Explains why Caddy does not listen: it opens a port only for the sites that it has."""
+    """Explains why Caddy is not listening on the URL's port, if the reason is a missing or invalid site.
+
+    Caddy opens a port only if one of its configured sites uses that port.
+    """
     proxy, route = evidence.proxy, evidence.route
     fault = evidence.to_front.fault if evidence.to_front is not None else None
     if proxy is None or proxy.kind == TRAEFIK or fault is None or fault.cause not in _CLOSED_PORT:
@@ -140,7 +147,8 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
     if route is not None:
         return unknown(ROUTE, _not_evaluated(route))
     if dialled is None:
-        return unknown(ROUTE, f"no label of a service is known to match; {evidence.front_name} may have other routes")
+        why = f"no service's routing labels are known to match this URL; {evidence.front_name} may have other routes"
+        return unknown(ROUTE, why)
     text = f"{evidence.backend.name if evidence.backend is not None else dialled.host}:{dialled.port}"
     if evidence.backend is None and dialled.result != "open" and _is_gateway_error(evidence, response):
         return _unowned(evidence, text)
@@ -150,7 +158,9 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
 
 
 def _lost_to_rival(evidence: UrlEvidence) -> NetworkFault | None:
-    """Returns the problem of a matching route that explains why the request was seen to go to another service."""
+    """Reports a conflict between proxy routes, if it explains why the request went to a different service than
+    intended.
+    """
     if evidence.dialled is None or evidence.backend is None:
         return None
     request = evidence.request
@@ -165,7 +175,11 @@ def _not_evaluated(route: ProxyRoute) -> str:
 
 
 def _ignored_hint(evidence: UrlEvidence, response: WebResponse) -> str:
-    """Mentions a broken route that would outrank the one whose backend has no such page."""
+    """Returns a hint for a 404 response: a route that the proxy ignores as invalid may have been meant to serve the
+    URL.
+
+    Returns an empty string if there is no such route.
+    """
     route = ignored_route(evidence.routes, evidence.request) if response.status == 404 else None
     problem = route.having(RouteEffect.IGNORED) if route is not None else None
     if route is None or problem is None or not problem.certain:
@@ -174,7 +188,7 @@ def _ignored_hint(evidence: UrlEvidence, response: WebResponse) -> str:
 
 
 def _unowned(evidence: UrlEvidence, target: str) -> Step:
-    """Evaluates a failed connection of the proxy to an address that no service or container has."""
+    """Diagnoses the proxy's failed connection to ``target``, an address that belongs to no service or container."""
     assert evidence.dialled is not None
     assert evidence.front is not None
     front, address = evidence.front, ip_address(evidence.dialled.host)
@@ -194,7 +208,11 @@ def _unowned(evidence: UrlEvidence, target: str) -> Step:
 
 
 def _sender_results(evidence: UrlEvidence) -> set[str]:
-    """Returns the results of the test connections from the proxy's container to the tasks that it may have used."""
+    """Returns the results, such as ``open`` or ``refused``, of the test connections from the proxy to the backend's
+    tasks.
+
+    If it is known which task the proxy used for the request, only that task's result is returned.
+    """
     name = evidence.sender.name if evidence.sender is not None else ""
     results = {one.host: one.result for (source, _), one in evidence.backend_connections.items() if source == name}
     dialled = evidence.dialled.host if evidence.dialled is not None else ""
@@ -241,7 +259,10 @@ def _check_port(evidence: UrlEvidence, response: WebResponse) -> Step:
 
 
 def _path(evidence: UrlEvidence, response: WebResponse) -> Iterator[Step]:
-    """Yields the hops from the proxy to the backend. Their fault counts only if it explains the response."""
+    """Yields the steps of the connectivity test from the proxy to the backend.
+
+    A failed step is included only if it explains the HTTP response that the client got.
+    """
     if evidence.to_backend is None:
         return
     fault, dialled = evidence.to_backend.fault, evidence.dialled
@@ -284,10 +305,11 @@ def _check_backend(evidence: UrlEvidence, response: WebResponse) -> Step:
             else "no request was seen to reach it"
         )
         return unknown(BACKEND, f"{name}: {why}")
-    text = f"{name}, asked directly, {http.outcome(evidence.url, direct)}"
+    text = f"{name}, when requested directly, {http.outcome(evidence.url, direct)}"
     if direct.status >= 400 and direct.status == response.status != 401:
         hint = _ignored_hint(evidence, response)
-        return failed(BACKEND, evidence.fault(FaultCause.HTTP_ERROR, f"{text}, as the proxy does.", hint))
+        message = f"{text}. The proxy returns the same status."
+        return failed(BACKEND, evidence.fault(FaultCause.HTTP_ERROR, message, hint))
     if (
         direct.failed == "response"
         and direct.error != "timed out"
@@ -330,7 +352,7 @@ def _check_response(evidence: UrlEvidence, response: WebResponse) -> Step:
 
 
 def _dead_redirect(evidence: UrlEvidence, response: WebResponse) -> NetworkFault | None:
-    """Returns a fault for a redirect to a port of the same nodes that nothing publishes."""
+    """Reports a problem if the response redirects to another port on the same host, and nothing publishes that port."""
     target = http.redirect(evidence.url, response)
     if target is None or target.host != evidence.url.host or target.port == evidence.url.port or evidence.outside:
         return None
@@ -344,7 +366,7 @@ def _dead_redirect(evidence: UrlEvidence, response: WebResponse) -> NetworkFault
 
 
 def _not_forwarded(evidence: UrlEvidence, response: WebResponse) -> NetworkFault | None:
-    """Explains a request that Traefik did not forward, because of its health check or a middleware."""
+    """Reports a problem if Traefik did not forward the request because of a failing health check or a middleware."""
     route = evidence.route
     if route is None or evidence.forwarding.address:
         return None
@@ -360,7 +382,7 @@ def _not_forwarded(evidence: UrlEvidence, response: WebResponse) -> NetworkFault
     if response.status == 403 and allowed and is_only and evidence.watched and route.scheme == "http":
         service = evidence.front.service if evidence.front is not None else None
         in_mesh = service and any((one.published, one.mode) == (evidence.url.port, "ingress") for one in service.ports)
-        hint = "the routing mesh replaces the client's address with one of the ingress network; mode: host keeps it"
+        hint = "the routing mesh replaces the client's address with an ingress network address; mode: host keeps it"
         message = f"{route.proxy.name} responds with 403, because the client's address is not in {allowed}."
         return evidence.fault(
             FaultCause.HTTP_ERROR, message, hint if in_mesh and evidence.entry in evidence.nodes else ""
@@ -369,7 +391,7 @@ def _not_forwarded(evidence: UrlEvidence, response: WebResponse) -> NetworkFault
 
 
 def proxy_remarks(evidence: UrlEvidence) -> Iterator[NetworkFault]:
-    """Yields the problems behind the proxy that may affect other requests for the URL."""
+    """Yields warnings for a URL that works: problems with routes or backend tasks that may make other requests fail."""
     for route in (chosen_route(evidence.routes, evidence.request), ignored_route(evidence.routes, evidence.request)):
         yield from (one.fault for one in (route.problems if route is not None else ()) if one.certain)
     yield from filter(None, [_lost_to_rival(evidence)])

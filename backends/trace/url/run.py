@@ -1,4 +1,4 @@
-"""Entry point of the trace of a URL."""
+"""Entry point for testing a URL, from DNS through the reverse proxy to the task that serves it."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from backends.trace.url.evaluate import report
 from backends.trace.url.evidence import UrlEvidence, publisher
 from backends.trace.url.gather import UrlTester
 
-#: Maximum number of nodes on which the probe is started ahead of the request.
+#: Maximum number of nodes on which the network probe process is started before the request is sent.
 _MAX_NODES = 16
 
 
 def url_nodes(snapshot: Snapshot, url: TracedUrl, source: Key | None) -> list[str]:
-    """Returns the IDs of the nodes on which the trace of ``url`` runs the probe, the client's first.
+    """Returns the IDs of the nodes that must be inspected to test ``url``: the client's, the proxy's and the backend's.
 
-    Raises ``LookupError`` if the source no longer exists.
+    The client's node comes first. Raises ``LookupError`` if the source no longer exists.
     """
     index, client = relations(snapshot), _client(snapshot, source)
     keys = [front[0]] if (front := publisher(snapshot, url.port, None)) else []
@@ -44,9 +44,10 @@ def url_nodes(snapshot: Snapshot, url: TracedUrl, source: Key | None) -> list[st
 
 
 async def trace_url(cluster: Cluster, url: TracedUrl, source: Key | None = None) -> TraceReport:
-    """Requests ``url`` from ``source``, by default the connected manager, and follows it to the task that serves it.
+    """Sends an HTTP request to ``url``, and reports each step on its way to the task that serves it.
 
-    Raises ``LookupError`` if the source no longer exists.
+    The request is sent from ``source``, or by default from the manager that dnet-tui is connected to. Raises
+    ``LookupError`` if the source no longer exists.
     """
     started, snapshot = time.monotonic(), cluster.snapshot
     client, key = _client(snapshot, source), source or Key(Kind.NODE, snapshot.node_id)

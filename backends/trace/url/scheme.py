@@ -1,4 +1,4 @@
-"""Faults of TLS between a proxy and its backend."""
+"""Diagnoses TLS problems between a reverse proxy and its backend."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ _HINT = "use a port with plain HTTP, or a serversTransport with the certificate'
 
 
 def scheme_fault(evidence: UrlEvidence, *, is_gateway_error: bool) -> NetworkFault | None:
-    """Returns a fault if only one of proxy and backend uses TLS, or if Traefik cannot verify the backend."""
+    """Reports a problem if the proxy and its backend disagree on using TLS, or Traefik rejects the backend's
+    certificate.
+    """
     assert evidence.backend is not None
     front, name, route, direct = evidence.front_name, evidence.backend.name, evidence.route, evidence.backend_response
     verifies = _verifies(route) if route is not None else None
