@@ -92,7 +92,7 @@ class _Sent:
     number: int = -1
     """Number of the corresponding ``Packet``; -1 until it is added to the log."""
     status: DeliveryStatus = DeliveryStatus.UNKNOWN
-    came_to: str = ""
+    receiver_id: str = ""
 
 
 #: Maps a container ID and an address to the address's name and the IDs of the containers that may own it; an empty ID
@@ -229,8 +229,8 @@ class PacketLog:
         source: str,
         target: str,
         arrived: DeliveryStatus,
-        left_at: str,
-        came_to: str,
+        sender_id: str,
+        receiver_id: str,
         retry: str = "",
     ) -> None:
         what, text = describe(head)
@@ -245,8 +245,8 @@ class PacketLog:
                 head=head,
                 data=captured.data,
                 arrived=arrived,
-                sender_id=left_at,
-                receiver_id=came_to,
+                sender_id=sender_id,
+                receiver_id=receiver_id,
             )
         )
 
@@ -270,12 +270,12 @@ class PacketLog:
         self._schedule(captured.time, 2, self._show_sent, captured, head, sent)
 
     def _show_sent(self, captured: CapturedPacket, head: PacketHeaders, sent: _Sent) -> None:
-        if not self._is_included(captured.container_id, {sent.came_to} if sent.came_to else sent.candidates):
+        if not self._is_included(captured.container_id, {sent.receiver_id} if sent.receiver_id else sent.candidates):
             return
         retry = f"attempt {sent.tries} after {captured.time - sent.since:.1f} s" if sent.tries > 1 else ""
         source, target = sent.pair
-        target, sent.number = self.containers.get(sent.came_to, target), self.total
-        self._show(captured, head, source, target, sent.status, captured.container_id, sent.came_to, retry)
+        target, sent.number = self.containers.get(sent.receiver_id, target), self.total
+        self._show(captured, head, source, target, sent.status, captured.container_id, sent.receiver_id, retry)
 
     def _on_incoming(self, captured: CapturedPacket, head: PacketHeaders) -> None:
         pending = self._sent.get(_key(head))
@@ -331,7 +331,7 @@ class PacketLog:
             self.lost.pop(sent.pair, None)
         elif status is DeliveryStatus.LOST:
             self.lost[sent.pair] += 1
-        sent.status, sent.came_to = status, container_id
+        sent.status, sent.receiver_id = status, container_id
         self.changes += 1
         packet = self.packets.get(sent.number)
         if packet is not None:

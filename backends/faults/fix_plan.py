@@ -143,8 +143,8 @@ def _placeholders(commands: list[str], snapshot: Snapshot) -> tuple[str, ...]:
     names = {
         one.name for group in (snapshot.services, snapshot.networks, snapshot.containers) for one in group.values()
     }
-    found = (word for command in commands for word in _PLACEHOLDER.findall(command))
-    return tuple(dict.fromkeys(word for word in found if word not in names))
+    matches = (word for command in commands for word in _PLACEHOLDER.findall(command))
+    return tuple(dict.fromkeys(word for word in matches if word not in names))
 
 
 def _requests(text: str, node_id: str, snapshot: Snapshot) -> tuple[Request, ...]:

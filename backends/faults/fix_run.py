@@ -24,9 +24,9 @@ TIME_LIMIT = 120.0
 #: How much of the end of a command's output is kept: bytes for display, and characters for the journal.
 _MAX_OUTPUT, _MAX_JOURNALED = 16_000, 1000
 #: Seconds for a restarted engine to respond again.
-_ENGINE_TIME = 60.0
+_ENGINE_TIMEOUT = 60.0
 #: Seconds to wait for the lists of tasks, networks and containers to reload.
-_LISTING_TIME = 3.0
+_RELOAD_TIMEOUT = 3.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,7 +114,7 @@ async def _execute(cluster: Cluster, fix: ShellFix, method: PrivilegeMethod) -> 
 async def engine_is_back(cluster: Cluster, node_id: str) -> None:
     """Waits, for a limited time, until a restarted engine responds and is an active member of its swarm again."""
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(_ENGINE_TIME):
+        async with asyncio.timeout(_ENGINE_TIMEOUT):
             while True:
                 await asyncio.sleep(2)
                 with contextlib.suppress(BackendError):
@@ -128,7 +128,7 @@ async def engine_is_back(cluster: Cluster, node_id: str) -> None:
 async def reloaded(cluster: Cluster) -> None:
     """Reloads the tasks, networks and containers, so that the next connectivity test sees what a fix has changed.
 
-    Waits at most ``_LISTING_TIME`` seconds for the new data.
+    Waits at most ``_RELOAD_TIMEOUT`` seconds for the new data.
     """
 
     def listings() -> set[tuple[object, float]]:
@@ -141,7 +141,7 @@ async def reloaded(cluster: Cluster) -> None:
     try:
         cluster.refresh()
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_LISTING_TIME):
+            async with asyncio.timeout(_RELOAD_TIMEOUT):
                 await done.wait()
     finally:
         unsubscribe()

@@ -51,16 +51,16 @@ def with_missing_record_fix(view: NetworkState, fault: NetworkFault, service: Se
     just be late, so the report advises testing again instead.
     """
     fix = command_line("docker service update --force", service.name)
-    unheard = {
+    missing_nodes = {
         view.name(task.node_id)
         for task in relations(view.snapshot).tasks_of(service.id)
         for attachment in (task.networks if task.state == "running" and task.node_id != node_id else ())
         if (overlay := view.overlays.get((node_id, attachment.network_id))) is not None and overlay.interfaces
         if not any(text.partition("/")[0] in overlay.neighbours for text in attachment.addresses)
     }
-    if not unheard:
+    if not missing_nodes:
         return replace(fault, fix=fix)
-    senders = listing(sorted(unheard))
+    senders = listing(sorted(missing_nodes))
     message = f"{fault.message} {view.name(node_id)} has not yet received the DNS record from {senders} by gossip."
     advice = ("gossip can take a minute to catch up after an interruption: test again", f"if it persists, run {fix}")
     return replace(fault, message=message, evidence=(*fault.evidence, *advice))

@@ -59,5 +59,7 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
             )
         elif stale := sorted(targets - view.task_addresses(service.id, network.id)):
             message = f"{start} still points to {listing(stale)}, which no task uses any more."
-            found = fault(FaultCause.STALE_ENDPOINT, message, evidence=("some requests fail while others succeed",))
-            yield with_stale_record_fix(view, found, service, stale, node_id)
+            stale_fault = fault(
+                FaultCause.STALE_ENDPOINT, message, evidence=("some requests fail while others succeed",)
+            )
+            yield with_stale_record_fix(view, stale_fault, service, stale, node_id)

@@ -29,7 +29,7 @@ def fault(pair: Pair) -> NetworkFault | None:
 def _faults(pair: Pair) -> Iterator[NetworkFault | None]:
     for end in filter(None, (pair.a, pair.b)):
         if (container := pair.snapshot.containers.get(end.id)) is not None:
-            yield _left_behind(pair, container)
+            yield _lost_shared_network(pair, container)
         yield from (_lost_interface(pair, end, network) for network in _networks(pair, end) if end is pair.a)
         for network in _networks(pair, end) if _is_on_lan_path(pair, end) else ():
             yield _duplicate(pair, end, network) if network.driver in LAN_DRIVERS else None
@@ -102,7 +102,7 @@ def sharers(snapshot: Snapshot, container_id: str) -> list[Container]:
     return [one for one in snapshot.containers.values() if one.network_mode == mode and one.state in RUNNING]
 
 
-def _left_behind(pair: Pair, container: Container) -> NetworkFault | None:
+def _lost_shared_network(pair: Pair, container: Container) -> NetworkFault | None:
     """Reports a problem if a container started with ``--network container:OTHER`` has lost its network.
 
     When OTHER stops or restarts, Docker removes the interfaces from the shared namespace. ``container`` stays in that
@@ -140,7 +140,7 @@ def lost_listener(pair: Pair) -> NetworkFault | None:
         listens = inside is not None and any(
             (one.state, one.port) == ("listening", pair.port) for one in inside.sockets
         )
-        if listens and (cause := _left_behind(pair, container)):
+        if listens and (cause := _lost_shared_network(pair, container)):
             return cause
     return None
 

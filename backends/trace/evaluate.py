@@ -34,7 +34,7 @@ _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
 _SLOW = 100.0
 #: Problems that a connection can work in spite of: wrong ARP or forwarding entries while the right ones are still
 #: cached, and another replica that is not healthy yet.
-_OUTLIVED = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.NOT_HEALTHY_YET)
+_NON_FATAL = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.NOT_HEALTHY_YET)
 _BETWEEN_NODES = {
     FaultCause.VXLAN_BLOCKED,
     FaultCause.GOSSIP_BLOCKED,
@@ -89,17 +89,19 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
     if cut is not None and lost is not None and cut.fix and cut.fix_on == lost.fix_on:
         # A firewall that stops all traffic between the nodes needs the fix for all of Swarm's ports.
         is_explained = is_explained and (cut.cause, lost.cause) != (FaultCause.FIREWALL, FaultCause.VXLAN_BLOCKED)
-    aside = {path.NODE, path.GOSSIP} if pair.works or is_explained else set()
+    non_blocking = {path.NODE, path.GOSSIP} if pair.works or is_explained else set()
     if fate is not None and fate.certain:
-        aside |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause is FaultCause.GOSSIP_BLOCKED}
+        non_blocking |= {
+            hop.name for hop, fault in outcomes if fault is not None and fault.cause is FaultCause.GOSSIP_BLOCKED
+        }
     if pair.works:
-        aside |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause in _OUTLIVED}
-    root_fault = None if aside else cut
+        non_blocking |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause in _NON_FATAL}
+    root_fault = None if non_blocking else cut
     # A container that has lost its network also fails earlier checks, such as DNS. Report the lost network instead.
     root_fault = root_fault or next((one for _, one in outcomes if one and one == attachments.fault(pair)), None)
     hops, remarks = list[TraceHop](), list(fate.further if fate is not None else ())
     for hop, fault in outcomes:
-        if fault is not None and hop.name in aside:
+        if fault is not None and hop.name in non_blocking:
             remarks.append(fault)
             hop = TraceHop(hop.name, HopResult.UNKNOWN, fault.message, ("this does not stop the connection",))
         elif fault is not None and any(one.result is HopResult.FAIL for one in hops) and fault == root_fault:

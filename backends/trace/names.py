@@ -123,8 +123,8 @@ def _unexpected_fault(
     view, service = pair.view, pair.target.service
     causes = {one: unexpected_address(view, one, pair.snapshot.networks.values()) for one in unexpected}
     others = {owner.name for _, owner in causes.values() if owner and (service is None or owner.id != service.id)}
-    found = filter(None, (owner_of(pair.snapshot, one, pair.a) for one in unexpected))
-    others |= {group_of(pair.snapshot, one.key)[1] for one in found if one.key.kind is Kind.CONTAINER}
+    address_owners = filter(None, (owner_of(pair.snapshot, one, pair.a) for one in unexpected))
+    others |= {group_of(pair.snapshot, one.key)[1] for one in address_owners if one.key.kind is Kind.CONTAINER}
     # A service with a virtual IP has only that DNS record. So if the answer has the virtual IP, its other addresses
     # cannot belong to new tasks that dnet-tui has not seen yet.
     has_virtual = not set(pair.virtual).isdisjoint(answer.addresses)

@@ -102,8 +102,10 @@ def _route(pair: Pair) -> HopOutcome:
         return pair.fail(NETWORK, FaultCause.INTERNAL_NETWORK, message, fix, "", f"it is on {listing(names)}")
     if route is not None and route.problem:
         return unknown(NETWORK, f"no route to {address}: {route.problem}")
-    way = f"via {route.interface}, {route.gateway or 'directly'}" if route is not None else "it has a default route"
-    return passed(NETWORK, way)
+    route_text = (
+        f"via {route.interface}, {route.gateway or 'directly'}" if route is not None else "it has a default route"
+    )
+    return passed(NETWORK, route_text)
 
 
 def _node(pair: Pair) -> HopOutcome:

@@ -93,8 +93,8 @@ def _owners(snapshot: Snapshot, address: str, client_node: str) -> Iterator[Addr
         for attached in container.networks if container.state in RUNNING else ():
             if _is(address, attached.ipv4) or _is(address, attached.ipv6):
                 key = Key(Kind.TASK, container.task_id) if container.task_id in snapshot.tasks else container.key
-                found = snapshot.networks.get(attached.network_id)
-                is_local = found is None or found.driver == "bridge"
+                attached_network = snapshot.networks.get(attached.network_id)
+                is_local = attached_network is None or attached_network.driver == "bridge"
                 yield AddressOwner(key, attached.network_id, container.node_id if is_local else "")
 
 

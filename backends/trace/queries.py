@@ -66,7 +66,7 @@ async def follow_queries(cluster: Cluster, evidence: Evidence, client: TraceEndp
         if (followed := await follow(cluster.inside, plan(query, SuspectPath(sender, server, _DNS_PORT)))) is not None:
             evidence.queries[client.name, server] = explain(followed)
 
-    async def ask_directly(server: str) -> None:
+    async def query_directly(server: str) -> None:
         values = {"at": client.id, "limit": _INSPECT_TIMEOUT, "names": [evidence.target.host], "server": server}
         response = await cluster.inside.request(
             client.node_id, responses.LookupResults, "resolve", timeout=None, **values
@@ -76,7 +76,7 @@ async def follow_queries(cluster: Cluster, evidence: Evidence, client: TraceEndp
 
     servers = servers_of(evidence, client, external=external)
     upstream = [one for one in servers if inside is not None and one not in inside.servers][:1]
-    await asyncio.gather(*map(follow_one, servers), *map(ask_directly, upstream))
+    await asyncio.gather(*map(follow_one, servers), *map(query_directly, upstream))
 
 
 def blocked_query(pair: Pair, name: str) -> NetworkFault | None:

@@ -11,7 +11,7 @@ from backends.state.placement import why_pending
 from backends.state.relations import relations
 
 #: A task that fails within this many seconds after an update has completed counts as broken by that update.
-_AFTERMATH = 60.0
+_UPDATE_FAILURE_WINDOW = 60.0
 _RESERVATIONS = {"memory": "--reserve-memory", "cpu": "--reserve-cpu"}
 
 
@@ -59,5 +59,5 @@ def _broke_with_update(snapshot: Snapshot, service: Service) -> bool:
     if not bad or any((task.created or 0.0) < update.started for task in bad):
         return False
     return update.state != "completed" or any(
-        (task.since or 0.0) < (update.completed or 0.0) + _AFTERMATH for task in bad
+        (task.since or 0.0) < (update.completed or 0.0) + _UPDATE_FAILURE_WINDOW for task in bad
     )

@@ -63,8 +63,8 @@ async def trace(
     if isinstance(target, str) and target:
         await need(client, end_for(cluster, match, port, protocol) if match is not None else None)
         finder = DestinationFinder(cluster, client, target, port, protocol, match, ambiguity)
-        found = await asyncio.gather(*map(finder.find, replicas))
-        groups = _grouped(client, replicas, found) or [(client, Destination(TraceEnd(target, host=target)))]
+        destinations = await asyncio.gather(*map(finder.find, replicas))
+        groups = _grouped(client, replicas, destinations) or [(client, Destination(TraceEnd(target, host=target)))]
     elif isinstance(target, str):
         groups = [(client, Destination(published(cluster.snapshot, "", port, protocol)))]
     else:
@@ -100,7 +100,7 @@ def _grouped(
         (
             replace(
                 source,
-                endpoints=tuple(a for a, its in zip(replicas, destinations, strict=True) if its == one),
+                endpoints=tuple(a for a, destination in zip(replicas, destinations, strict=True) if destination == one),
             ),
             one,
         )

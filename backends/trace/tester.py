@@ -104,7 +104,7 @@ class Tester:
             engine_timeout=_ENGINE_TIMEOUT,
         )
         self._inaccessible = {id for id, one in evidence.view.access.items() if one.method is None}
-        self._from, self._to = (tuple(map(self._with_local_addresses, spots)) for spots in (self._from, self._to))
+        self._from, self._to = (tuple(map(self._with_local_addresses, group)) for group in (self._from, self._to))
         evidence.source = replace(evidence.source, endpoints=self._from)
         evidence.target = replace(evidence.target, endpoints=self._to)
         evidence.ports = self._chosen_ports()
@@ -122,11 +122,11 @@ class Tester:
         IPv6 addresses are used if the user typed an IPv6 destination. A task's macvlan or ipvlan address is taken from
         its container's interfaces, because Swarm does not report it.
         """
-        inside, six = self._evidence.view.containers.get(endpoint.id), ":" in self._evidence.target.address
+        inside, use_ipv6 = self._evidence.view.containers.get(endpoint.id), ":" in self._evidence.target.address
         links = [one for one in (inside.interfaces if inside else ()) if one.kind in LAN_DRIVERS]
         own = [text.partition("/")[0] for one in links for text in one.addresses if not text.startswith("fe80")]
-        local = min(own, key=lambda address: (":" in address) != six, default="")
-        addresses = {id: endpoint.ipv6.get(id, one) if six else one for id, one in endpoint.addresses.items()}
+        local = min(own, key=lambda address: (":" in address) != use_ipv6, default="")
+        addresses = {id: endpoint.ipv6.get(id, one) if use_ipv6 else one for id, one in endpoint.addresses.items()}
         return replace(endpoint, addresses={id: one or local for id, one in addresses.items() if one or local})
 
     def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:

@@ -331,7 +331,7 @@ class UrlTester:
             if (start := self._key_of(sender)) and (end := self._key_of(target) if target else backend.key):
                 evidence.to_backend = await self._trace(start, end, port)
 
-        async def ask_backend() -> None:
+        async def request_backend() -> None:
             response = await request
             if response is None or not tasks:
                 return
@@ -348,7 +348,7 @@ class UrlTester:
                 evidence.backend_uses_tls = handshake is not None and handshake.certificate is not None
 
         self._traces.append(self._start(trace_path()))
-        await asyncio.gather(ask_backend(), *map(connect, evidence.front.endpoints[:_MAX_SENDERS]))
+        await asyncio.gather(request_backend(), *map(connect, evidence.front.endpoints[:_MAX_SENDERS]))
 
     async def _read_ports(self) -> None:
         """Reads which ports the backend services listen on, and checks the proxy's routes against those ports."""

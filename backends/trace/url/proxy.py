@@ -128,8 +128,8 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
         invalid = (one.fault for one in route.problems if one.fault.cause is FaultCause.PORT_LABEL and not route.port)
         if fault := provider_fault(evidence, proxy):
             return failed(ROUTE, fault)
-        is_meant = route.matches(evidence.request) or knows_host([route], evidence.url.host)
-        if is_meant and (fault := next(invalid, None) or logged_fault(evidence, route)):
+        is_intended = route.matches(evidence.request) or knows_host([route], evidence.url.host)
+        if is_intended and (fault := next(invalid, None) or logged_fault(evidence, route)):
             return failed(ROUTE, fault)
         if route.matches(evidence.request) is None:
             return unknown(ROUTE, _not_evaluated(route), *last_errors(evidence))
@@ -137,7 +137,7 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
         missing = f"the router {route.name}" if proxy.kind == TRAEFIK else "that site"
         text = f"the labels of {route.owner.name} match, but {proxy.name} does not have {missing}"
         return unknown(ROUTE, f"{text}; {why}" if why else text, *last_errors(evidence))
-    if not http.is_served(response) and (lost := _lost_to_rival(evidence)):
+    if not http.is_served(response) and (lost := _route_conflict(evidence)):
         return failed(ROUTE, lost)
     if route is not None and (dialled is not None or route.matches(evidence.request)):
         target = f"{route.backend.name}:{route.port or evidence.backend_port}" if route.backend else route.upstream
@@ -157,7 +157,7 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
     )
 
 
-def _lost_to_rival(evidence: UrlEvidence) -> NetworkFault | None:
+def _route_conflict(evidence: UrlEvidence) -> NetworkFault | None:
     """Reports a conflict between proxy routes, if it explains why the request went to a different service than
     intended.
     """
@@ -394,7 +394,7 @@ def proxy_remarks(evidence: UrlEvidence) -> Iterator[NetworkFault]:
     """Yields warnings for a URL that works: problems with routes or backend tasks that may make other requests fail."""
     for route in (chosen_route(evidence.routes, evidence.request), ignored_route(evidence.routes, evidence.request)):
         yield from (one.fault for one in (route.problems if route is not None else ()) if one.certain)
-    yield from filter(None, [_lost_to_rival(evidence)])
+    yield from filter(None, [_route_conflict(evidence)])
     closed = [
         f"{a} to {b} ({one.result})" for (a, b), one in evidence.backend_connections.items() if one.result != "open"
     ]
