@@ -1,4 +1,7 @@
-"""The protocol through which the timeline and the replay read a recording. Times are by the recorder's clock."""
+"""The interface for reading a recording, the SQLite file with a cluster's history.
+
+The timeline and the replay use it. All times are Unix times from the clock of the machine that made the recording.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ if TYPE_CHECKING:
 
 
 class RecordedHistory(Protocol):
-    """Reads a recording or a snapshot file. The methods block, and raise ``BackendError`` for a damaged file."""
+    """Reads a cluster's history from a recording, or from a file exported by ``dnet-tui snapshot``.
+
+    The methods block, and raise ``BackendError`` if the file is damaged.
+    """
 
     @property
     def name(self) -> str:
@@ -29,21 +35,39 @@ class RecordedHistory(Protocol):
         """Returns the newest ``limit`` events of a period, oldest first."""
 
     def adjacent_event(self, at: float, step: int) -> float | None:
-        """Returns the nearest time after (``step`` 1) or before (-1) ``at`` whose state includes another event."""
+        """Returns the time at which the next (``step`` is 1) or previous (``step`` is -1) Docker event was recorded.
+
+        The search starts from ``at``. Returns ``None`` if there is no such event.
+        """
 
     def versions(
         self, kind: Kind, since: float, until: float
     ) -> Sequence[tuple[float, str, Node | Service | Task | Container | None]]:
-        """Returns (time, ID, object) for the objects at ``since`` and each later change. ``None`` means removed."""
+        """Returns the change history of all objects of one kind, such as all tasks, as (time, ID, object) tuples.
+
+        It lists each object as it was at ``since``, then each change up to ``until``. The object is ``None`` if it was
+        removed at that time.
+        """
 
     def manager_problems(self, since: float, until: float) -> Sequence[tuple[float, str]]:
-        """Returns (time, ``Snapshot.manager_problem``) at ``since`` and for each later change."""
+        """Returns (time, error message) for the manager's status at ``since``, and for each change up to ``until``.
+
+        The message says why the manager could not list the swarm's objects, such as a lost quorum. It is empty while
+        the manager works.
+        """
 
     def history(self, name: str, at: float) -> Sequence[Load]:
-        """Returns what ``Cluster.history`` would have returned at ``at``, in the recording's resolution."""
+        """Returns the CPU and memory samples leading up to ``at``, oldest first, for drawing a graph.
+
+        ``name`` identifies a node or container, as in ``Cluster.history``. The recording has fewer samples than a live
+        cluster, so each is repeated to fill the graph.
+        """
 
     def traffic_at(self, at: float, by_task: bool) -> Traffic | None:
-        """Returns the connections last recorded before ``at``; ``None`` if there are none."""
+        """Returns the network connections last recorded before ``at``; ``None`` if there are none.
+
+        They are grouped by task if ``by_task`` is true, otherwise by service.
+        """
 
     def alarms_at(self, at: float) -> Sequence[Alarm]:
         """Returns the alarms that were active at ``at``, and the most recently resolved ones."""

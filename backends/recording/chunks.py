@@ -1,4 +1,7 @@
-"""The unit of storage: a compressed list of entries, each with a key, a time and a value. Times are milliseconds."""
+"""Encodes and decodes the data in a recording's SQLite rows.
+
+Each row holds a "chunk": a compressed list of (key, time, value) entries. Times are Unix times in milliseconds.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,9 @@ from backends.recording.errors import InvalidContent
 
 T = TypeVar("T")
 
-#: Most bytes of one value. The largest real ones are networks with thousands of endpoints.
+#: Maximum size of one value, in bytes. The largest real ones are networks with thousands of endpoints.
 MAX_VALUE = 4 << 20
-#: Bytes at which the writer starts another chunk, and most bytes that the reader decompresses for one.
+#: Size in bytes at which the writer splits a chunk, and the maximum decompressed size that the reader accepts.
 SPLIT_AT, MAX_CHUNK = 16 << 20, 32 << 20
 #: Latest valid time, in the year 2920.
 MAX_TIME = 30_000_000_000_000
@@ -27,19 +30,25 @@ _ENTRY_OVERHEAD = 64
 
 
 def milliseconds(seconds: float) -> int:
-    """Rounds a time down, into the valid range. Dividing the result by 1000 gives a time that converts back to it."""
+    """Converts a Unix time in seconds to whole milliseconds, rounded down and clamped to 0..``MAX_TIME``.
+
+    The 0.01 offsets floating-point error, so that ``milliseconds(ms / 1000) == ms``.
+    """
     return math.floor(min(seconds * 1000 + 0.01, MAX_TIME)) if seconds > 0 else 0
 
 
 class Chunk(msgspec.Struct):
-    """Entries as parallel lists. The entries of one key are in the order of their times."""
+    """A batch of recorded (key, time, value) entries, stored as parallel lists.
+
+    Entries with the same key are in time order.
+    """
 
     keys: list[bytes] = []
     times: list[int] = []
     """When each entry was recorded."""
     values: list[bytes] = []
     occurred: list[int] = []
-    """When each event happened, which is no later than when it was recorded. Empty for other entries."""
+    """For Docker events, when each one happened, which may be before it was recorded. Empty for other data."""
 
     def add(self, key: bytes, time: int, value: bytes) -> None:
         self.keys.append(key)
@@ -57,7 +66,7 @@ class Chunk(msgspec.Struct):
         return Chunk(of(self.keys), of(self.times), of(self.values), of(self.occurred))
 
     def between(self, since: int, until: int) -> Chunk:
-        """Returns the entries of a period, including both ends."""
+        """Returns the entries with times from ``since`` to ``until``, inclusive."""
         return self.select([index for index, time in enumerate(self.occurred or self.times) if since <= time <= until])
 
     def known_at(self, time: int) -> Iterator[tuple[bytes, bytes]]:
@@ -76,14 +85,15 @@ def joined(chunks: Iterable[Chunk]) -> Chunk:
 
 
 def packed(chunk: Chunk) -> Iterator[tuple[int, int, bytes]]:
-    """Yields (first time, last time, data) for each part of a chunk.
+    """Compresses a chunk of entries into database rows, and yields (first time, last time, data) for each row.
 
-    The entries of a key are put side by side: they are alike, and zlib looks back only 32 KiB.
+    A large chunk is split into several rows. Entries with the same key are stored next to each other, because they are
+    similar and zlib finds repetitions only within 32 KiB.
     """
     by_key: dict[bytes, list[int]] = {}
     for index, key in enumerate(chunk.keys):
         by_key.setdefault(key, []).append(index)
-    if chunk.occurred:  # the order of other keys is that of the mapping that they came from
+    if chunk.occurred:  # sort only events; other keys must keep the order of the dict that they came from
         by_key = dict(sorted(by_key.items()))
     parts, size = [list[int]()], 0
     for key, indexes in by_key.items():
@@ -114,7 +124,10 @@ _decode_bytes, _decode_times = msgspec.msgpack.Decoder(list[bytes]).decode, msgs
 
 
 def unpacked(first: object, last: object, data: object) -> Chunk:
-    """Reverses ``packed``, for untrusted input. Raises ``InvalidContent``."""
+    """Decompresses and validates a database row that ``packed`` produced.
+
+    The file is untrusted. Raises ``InvalidContent`` if the row is malformed or too large.
+    """
     if not (isinstance(first, int) and isinstance(last, int) and isinstance(data, bytes)):
         raise InvalidContent("a row has the wrong types")
     inflater = zlib.decompressobj()

@@ -1,4 +1,4 @@
-"""Keeps a recording small: merges its rows, thins old samples, and deletes what exceeds the limits."""
+"""Keeps a recording small: merges rows, downsamples old metrics, and deletes data beyond the age and size limits."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from backends.recording import metrics, values
 from backends.recording.chunks import Chunk, joined
 from backends.recording.database import PAGE_SIZE, Database, Level
 
-#: Milliseconds after which samples of metrics and connections are thinned.
+#: Milliseconds after which samples of metrics and network connections are downsampled ("thinned").
 THIN_AFTER = 24 * 3_600_000
-#: Most groups of rows that one call thins, so that a restart after a long pause does not delay the recording.
+#: Maximum groups of rows downsampled per call, so that a backlog after a long pause does not delay the recording.
 _THIN_AT_ONCE = 6
 
 
 def merge_fresh(database: Database) -> None:
-    """Merges the small rows of each stream, which compress badly and are slow to read."""
+    """Merges the recently written small rows of each data type, because they compress badly and are slow to read."""
     with database.transaction():
         streams = database.query("SELECT DISTINCT stream FROM chunks WHERE level = ?", int(Level.FRESH))
     for (stream,) in streams:
@@ -24,7 +24,10 @@ def merge_fresh(database: Database) -> None:
 
 
 def close_key_frame(database: Database) -> None:
-    """Merges the last key frame with its changes. Next to the version that it replaces, a change takes few bytes."""
+    """Merges the rows of the last key frame (a full copy of the cluster's state) with the changes recorded after it.
+
+    This saves space: a changed object compresses to a few bytes when it is stored next to its previous version.
+    """
     merge_fresh(database)
     for stream in values.STATE:
         with database.transaction():
@@ -69,9 +72,10 @@ def used_bytes(database: Database) -> int:
 
 
 def delete_oldest(database: Database, before: int, size: int) -> None:
-    """Deletes one key frame after the other with its period, while it began ``before`` or the file exceeds ``size``.
+    """Deletes the oldest recorded data until none predates ``before`` and the file is at most ``size`` bytes.
 
-    The last key frame stays.
+    Data is deleted one key frame (a full copy of the cluster's state) at a time, together with the changes that follow
+    it. The newest key frame is always kept.
     """
     while True:
         too_large = used_bytes(database) > size

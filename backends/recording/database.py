@@ -32,7 +32,7 @@ _SCHEMA = (
 PAGE_SIZE = 4096
 #: Seconds that one read of an untrusted file may take.
 _READ_TIMEOUT = 30.0
-#: Most bytes that a reader decompresses for one moment, and most rows of a query.
+#: Maximum bytes that a reader decompresses for one point in time, and maximum rows per query.
 _MAX_BYTES, _MAX_ROWS = 256 << 20, 500_000
 _DAMAGE = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_TOOBIG", "SQLITE_ERROR")
 
@@ -54,7 +54,10 @@ class Database:
         self._lock = threading.RLock()
         self._deadline = float("inf")
         self.bytes_read = 0
-        """Counts towards ``_MAX_BYTES``. Each transaction resets it, and so must one that reads several moments."""
+        """Decompressed bytes read so far, which ``_MAX_BYTES`` limits.
+
+        Each transaction resets it. Code that reads several points in time in one transaction must reset it for each.
+        """
         with self._translating():
             uri = f"{path.absolute().as_uri()}?{parameters}"
             self._sql = sqlite3.connect(uri, uri=True, isolation_level=None, check_same_thread=False)
@@ -66,21 +69,22 @@ class Database:
 
     @classmethod
     def for_reading(cls, path: Path) -> Database:
-        """Opens an untrusted file. Raises ``RecordingError``."""
-        if _uses_log(path):  # a recorder may be writing it
+        """Opens a recording read-only, and verifies its format and schema. Raises ``RecordingError``."""
+        if _uses_log(path):  # a recorder may be writing to the file
             try:
                 return cls(path, "mode=ro")._verified()
             except (DamagedRecording, NewerRecording):
                 raise
             except RecordingError:
-                pass  # the log's index cannot be created in a folder that is read-only or full
+                pass  # SQLite cannot create its -shm file in a directory that is read-only or full
         return cls(path, "mode=ro&immutable=1")._verified()
 
     @classmethod
     def for_writing(cls, path: Path, name: str, *, shared: bool) -> Database:
-        """Opens a file, or creates it for this user alone. Raises ``RecordingError``.
+        """Opens or creates a recording for writing, with mode 0600. Raises ``RecordingError``.
 
-        A ``shared`` file can be read meanwhile, and survives a crash. SQLite gives its side files the same mode.
+        ``shared`` turns on SQLite's write-ahead log, so that other processes can read the file while it is written, and
+        it survives a crash. SQLite gives the ``-wal`` and ``-shm`` files the same mode.
         """
         try:
             with contextlib.suppress(FileExistsError):  # closing an existing file would drop this process's locks on it
@@ -137,7 +141,10 @@ class Database:
 
     @contextlib.contextmanager
     def transaction(self, *, timed: bool = True) -> Iterator[None]:
-        """Gives a consistent view, and commits all writes or none. Raises ``RecordingError``."""
+        """Runs the ``with`` block in an SQLite transaction, and converts SQLite errors to ``RecordingError``.
+
+        On a read-only database, the block must finish within ``_READ_TIMEOUT`` seconds unless ``timed`` is false.
+        """
         with self._lock, self._translating():
             self._deadline = time.monotonic() + _READ_TIMEOUT if self._read_only and timed else float("inf")
             self.bytes_read = 0
@@ -186,7 +193,7 @@ class Database:
         return rows[0][0] if rows else None
 
     def times(self, statement: str, *parameters: object) -> list[tuple[int, ...]]:
-        """Runs a query whose columns are all times, and checks them."""
+        """Runs a query that returns only timestamps. Raises ``InvalidContent`` if any is not a valid timestamp."""
         rows: list[tuple[int, ...]] = []
         for row in self._sql.execute(statement, parameters):
             if len(rows) > _MAX_ROWS or not all(isinstance(at, int) and 0 <= at <= MAX_TIME for at in row):
@@ -195,13 +202,19 @@ class Database:
         return rows
 
     def key_frames(self, since: int, until: int) -> Sequence[int]:
-        """Returns the times of the key frames that a period needs: the last one at or before it, and those in it."""
+        """Returns the times of the key frames (full copies of the cluster's state) needed to read a period.
+
+        These are the last one at or before ``since``, and all later ones up to ``until``.
+        """
         before = self.times("SELECT at FROM key_frames WHERE at <= ? ORDER BY at DESC LIMIT 1", since)
         within = self.times("SELECT at FROM key_frames WHERE at > ? AND at <= ? ORDER BY at", since, until)
         return [at for (at,) in before + within]
 
     def rows(self, stream: str, since: int, until: int) -> list[int]:
-        """Returns the IDs of a stream's rows that overlap a period, oldest first."""
+        """Returns the IDs of the rows that overlap ``since``..``until``, oldest first.
+
+        ``stream`` selects the type of data, such as ``tasks`` or ``events``.
+        """
         rows = "SELECT id FROM chunks WHERE stream = ? AND last >= ? AND first <= ? ORDER BY last, id"
         return [id for (id,) in self.query(rows, stream, since, until)]
 
@@ -213,7 +226,7 @@ class Database:
             chunk = self.chunk(id)
             self.bytes_read += chunk.size
             if self._read_only and self.bytes_read > _MAX_BYTES:
-                raise InvalidContent(f"one moment takes more than {_MAX_BYTES >> 20} MiB")
+                raise InvalidContent(f"the state recorded for one point in time exceeds {_MAX_BYTES >> 20} MiB")
             yield chunk
 
     def chunk(self, id: int) -> Chunk:
@@ -221,11 +234,11 @@ class Database:
             raise self._too_slow()
         rows = self.query("SELECT first, last, data FROM chunks WHERE id = ?", id)
         if not rows:
-            raise InvalidContent("its index names a missing row")
+            raise InvalidContent("its index refers to a missing row")
         return unpacked(*rows[0])
 
     def insert(self, stream: str, level: Level, chunk: Chunk) -> int:
-        """Stores a chunk, and returns its compressed size."""
+        """Compresses and stores a batch of entries, and returns the number of bytes stored."""
         size = 0
         for row in packed(chunk):
             self.query("INSERT INTO chunks VALUES (NULL, ?, ?, ?, ?, ?)", stream, int(level), *row)
@@ -234,16 +247,20 @@ class Database:
 
 
 def _uses_log(path: Path) -> bool:
-    """Returns whether a database has a write-ahead log. Refuses other files: a named pipe would block SQLite."""
+    """Returns whether the SQLite database at ``path`` uses a write-ahead log.
+
+    Raises ``RecordingError`` if it is not an SQLite file, or if it or one of its journal files is not a regular file.
+    SQLite would block forever on a named pipe.
+    """
     try:
         target = os.path.realpath(path)
         for name in (f"{target}-wal", f"{target}-shm", f"{target}-journal"):
             if os.path.exists(name) and not os.path.isfile(name):
                 raise RecordingError(f"{name} is not a regular file.", hint="Remove it.")
         if not stat.S_ISREG(path.stat().st_mode):
-            raise RecordingError(f"{path} is not a regular file.", hint="Name a file from `dnet-tui snapshot`.")
+            raise RecordingError(f"{path} is not a regular file.", hint="Use a file from `dnet-tui snapshot`.")
         if os.path.exists(f"{target}-shm") and os.access(path, os.R_OK):
-            return True  # it may be open in this process, whose locks would end with any ``close`` of the file
+            return True  # do not open it: closing the file would release any POSIX locks that this process holds on it
         with path.open("rb") as file:
             header = file.read(20)
     except OSError as error:

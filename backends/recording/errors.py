@@ -1,4 +1,4 @@
-"""Errors of recordings."""
+"""Exceptions raised when reading or writing a recording of a cluster's history."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Copies a period of a recording to a snapshot file, which is a recording without side files."""
+"""Exports a period of a recording to a single, self-contained SQLite file, for ``dnet-tui snapshot``."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ from backends.recording.reader import SAMPLE_LIFE, periods
 
 
 def export_period(source: Path, target: Path, since: float, until: float) -> list[tuple[float, float]]:
-    """Writes ``target``, and returns its spans. Writes nothing if there are none. Raises ``RecordingError``.
+    """Copies what the recording ``source`` holds between ``since`` and ``until`` to the new file ``target``.
 
-    The file appears only when it is complete, and replaces an existing one.
+    Returns the (start, end) of each recorded period that was copied. If there are none, no file is written. ``target``
+    is replaced atomically. Raises ``RecordingError``.
     """
     with contextlib.ExitStack() as stack:
         recording = stack.enter_context(contextlib.closing(Database.for_reading(source)))
@@ -44,7 +45,10 @@ def export_period(source: Path, target: Path, since: float, until: float) -> lis
 
 
 def _copy(recording: Database, copy: Database, since: int, first: int, last: int) -> None:
-    """Copies the state from ``first`` to ``last``, and the events from ``since``, which may be earlier."""
+    """Copies the cluster's recorded state from time ``first`` to ``last`` into the database ``copy``.
+
+    Docker events are copied from ``since``, which may be earlier than ``first``.
+    """
     for key_frame in recording.key_frames(first, last):
         copy.query("INSERT INTO key_frames VALUES (?)", max(key_frame, first))
     tasks: set[bytes] = set()
@@ -52,7 +56,7 @@ def _copy(recording: Database, copy: Database, since: int, first: int, last: int
         for _, chunk in periods(recording, stream, first, last):
             copy.insert(stream, Level.FINAL, chunk)
             tasks.update(chunk.keys if stream == "tasks" else ())
-    # The first moment needs the samples that are still valid then, and the log lines of its tasks.
+    # To show the state at ``first``, also copy the metrics from just before it, and the earlier logs of its tasks.
     sampled = max(first - SAMPLE_LIFE, recording.value("SELECT max(first) FROM spans WHERE first <= ?", first))
     starts = {values.EVENTS: since, **dict.fromkeys((values.METRICS, values.TRAFFIC, values.TASK_TRAFFIC), sampled)}
     starts |= {values.LOG + task_id: 0 for task_id in values.decode_all(str, tasks)}

@@ -13,16 +13,20 @@ from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, LinkState, Task
 
-#: Lines per task, and most characters of a line. A longer line is left out: cutting it could defeat the redaction.
+#: Lines per task, and maximum line length. A longer line is omitted, since truncating it could defeat the redaction.
 LINES, _MAX_LINE = 30, 4000
-#: Seconds for one log, and between two logs.
+#: Timeout for reading one log, and the pause between two logs, in seconds.
 _TIMEOUT, _PAUSE = 5.0, 0.25
-#: Most tasks that wait for their turn; the oldest are dropped.
+#: Maximum length of the queue of tasks; the oldest are dropped.
 _MAX_WAITING = 200
 
 
 class LastLinesFetcher:
-    """Passes the task's ID, the lines, and the task's variables and command to ``on_lines``."""
+    """Watches for failed tasks, and fetches the last log lines of each.
+
+    It calls ``on_lines`` with the task's ID, the log lines, and the task's environment variables and command line. The
+    caller needs the latter to redact secrets from the log.
+    """
 
     def __init__(self, cluster: Cluster, on_lines: Callable[[str, Sequence[str], Sequence[str]], None]) -> None:
         self._cluster, self._on_lines = cluster, on_lines
@@ -54,7 +58,11 @@ class LastLinesFetcher:
             await asyncio.sleep(_PAUSE)
 
     async def _environment(self, task: Task) -> list[str] | None:
-        """Reads the task's own spec, since its service may have changed or gone. Without it, no log can be redacted."""
+        """Returns a task's environment variables, command and arguments, which are needed to redact secrets from its
+        log.
+
+        Inspects the task itself, because its service may have been changed or removed. Returns ``None`` if that fails.
+        """
         with contextlib.suppress(BackendError, TimeoutError):
             async with asyncio.timeout(_TIMEOUT):
                 if spec := as_object(nested(await self._cluster.inspect(task.key), "Spec", "ContainerSpec")):
@@ -62,12 +70,15 @@ class LastLinesFetcher:
         return None
 
     async def _fetch(self, task: Task) -> Sequence[str] | None:
-        """Reads from the task's node if it is connected, else through the manager. ``None`` if that fails."""
+        """Returns a task's last log lines, or ``None`` if they cannot be read.
+
+        Reads from the task's node if dnet-tui is connected to it, otherwise through the manager.
+        """
         snapshot = self._cluster.snapshot
         link = snapshot.links.get(task.node_id, snapshot.link)
         is_direct = task.container_id in snapshot.containers and link.state is LinkState.LIVE
         if not is_direct and task.node_id in snapshot.nodes and snapshot.nodes[task.node_id].state == "down":
-            return None  # the manager would wait for the node, and so would the other tasks
+            return None  # the manager would hang waiting for the node, which would hold up the queue
         key = Key(Kind.CONTAINER, task.container_id) if is_direct else task.key
         lines: deque[str] = deque(maxlen=LINES)
         is_complete = False

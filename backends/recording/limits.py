@@ -1,4 +1,4 @@
-"""How much a recording keeps."""
+"""The age and size limits of a recording."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 
 class RecordingLimits(NamedTuple):
-    """The oldest data is deleted to stay within both limits."""
+    """The maximum age and size of a recording. The oldest data is deleted to stay within both."""
 
     seconds: float = 7 * 86400.0
     size: int = 500_000_000
-    """Bytes on disk, including SQLite's side files."""
+    """Bytes on disk, including SQLite's ``-wal`` and ``-shm`` files."""

@@ -1,4 +1,4 @@
-"""Where a cluster's recording is kept."""
+"""Determines the path of the file in which a cluster's history is recorded."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from backends.model import Snapshot
 
 
 def recording_path(state_folder: Path, snapshot: Snapshot) -> Path:
-    """Returns the file that records a cluster, whether or not it exists. It is named by the swarm's or engine's ID."""
+    """Returns the path of a cluster's recording, whether or not the file exists.
+
+    The file is named after the swarm's ID, or the engine's ID outside a swarm.
+    """
     engine, folder = snapshot.engine, state_folder / "recordings"
     swarm_id = snapshot.swarm.id if snapshot.swarm else engine.swarm.cluster_id if engine else ""
     if not swarm_id and snapshot.is_manager:
@@ -20,7 +23,10 @@ def recording_path(state_folder: Path, snapshot: Snapshot) -> Path:
 
 
 def link_managers(path: Path, snapshot: Snapshot) -> None:
-    """Links each manager's ID to its swarm's recording: without a quorum, a manager does not report the swarm's ID."""
+    """Creates a symlink to the recording at ``path`` for each manager, named after the manager's node ID.
+
+    A manager that has lost quorum does not report the swarm's ID, so the recording must be found by node ID instead.
+    """
     for node in snapshot.nodes.values():
         if node.manager is not None:
             with contextlib.suppress(OSError):

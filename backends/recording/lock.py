@@ -1,4 +1,4 @@
-"""The lock that allows one writer per recording. The kernel releases it when its process ends."""
+"""A file lock that allows only one process to write to a recording. The kernel releases it when the process exits."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from backends.recording.errors import RecordingError, RecordingLocked
 
 
 def lock_recording(path: Path) -> int:
-    """Returns a descriptor that holds the lock until it is closed. Raises ``RecordingError``."""
+    """Locks a recording, and returns a file descriptor that holds the lock until it is closed.
+
+    Raises ``RecordingLocked`` if another process holds the lock, and ``RecordingError`` for other failures.
+    """
     try:
         for folder in reversed((path.parent, *path.parent.parents)):
             if not folder.is_dir():

@@ -1,4 +1,7 @@
-"""Stores samples of a node's metrics as one entry per column, and thins old samples."""
+"""Encodes the metrics of nodes and containers for a recording, and downsamples old metrics.
+
+The layout is columnar: one entry holds one metric, such as CPU, for all containers on a node.
+"""
 
 from __future__ import annotations
 
@@ -19,19 +22,22 @@ from backends.recording.chunks import REMOVED, Chunk
 from backends.recording.errors import InvalidContent
 from backends.recording.values import MAX_INT, decode, encode
 
-#: Milliseconds that one thinned sample covers.
+#: Milliseconds between samples after downsampling.
 THINNED_INTERVAL = 300_000
-#: Most containers whose metrics a reader accepts for one moment.
+#: Maximum number of containers whose metrics a reader accepts for one point in time.
 MAX_CONTAINERS = 300_000
 #: Columns besides the fields of ``Load``: the node's own metrics, and the containers' IDs.
 _NODE, _NAMES = "node", "names"
-#: Fields that vary from sample to sample. They keep the upper 16 bits of a 32-bit float, and thinning keeps their peak.
+#: Fields that vary between samples. Each is stored as the upper half of a 32-bit float; downsampling keeps its peak.
 _ROUNDED = ("cpu", "memory", "received", "sent", "read", "written", "throttled")
 _LOAD_FIELDS = msgspec.structs.fields(Load)
 
 
 def add_sample(chunk: Chunk, node_id: str, time: int, load: NodeLoad | None) -> None:
-    """Adds a node's metrics to a chunk. ``None`` says that it has none from now on."""
+    """Appends one sample of a node's metrics to ``chunk``, a batch of entries to be stored.
+
+    A ``load`` of ``None`` records that the node has stopped reporting metrics.
+    """
     chunk.add(encode((node_id, _NODE)), time, encode(replace(load, containers={})) if load else REMOVED)
     if load is None or not load.containers:
         return
@@ -43,7 +49,10 @@ def add_sample(chunk: Chunk, node_id: str, time: int, load: NodeLoad | None) -> 
 
 
 def _rounded(numbers: Sequence[float]) -> bytes:
-    """Returns the first bytes of all numbers, then their second bytes: the first are alike and compress well."""
+    """Encodes each number in two bytes, the upper half of its 32-bit float.
+
+    All the high bytes come first, then all the low bytes, because the high bytes are similar and compress well.
+    """
     floats = array("f", numbers)
     if sys.byteorder == "little":
         floats.byteswap()
@@ -64,7 +73,10 @@ def _expanded(data: bytes) -> Sequence[float]:
 
 
 class StoredSample:
-    """A node's metrics at one time. Its parts are decoded on first use, and raise ``InvalidContent``."""
+    """A node's recorded metrics at one point in time.
+
+    They are decoded on first access, which raises ``InvalidContent`` if the data is damaged.
+    """
 
     def __init__(self, time: int) -> None:
         self.time = time
@@ -72,7 +84,7 @@ class StoredSample:
 
     @cached_property
     def node(self) -> NodeLoad | None:
-        """The metrics without those of the containers; ``None`` if the node had none any more."""
+        """The node's own metrics, without its containers'; ``None`` if the node had stopped reporting metrics."""
         return decode(NodeLoad, self.stored[_NODE]) if self.stored.get(_NODE) else None
 
     @cached_property
@@ -111,7 +123,7 @@ class StoredSample:
 
 
 def samples_of(chunks: Iterable[Chunk]) -> Mapping[str, Sequence[StoredSample]]:
-    """Returns the samples of each node, oldest first."""
+    """Returns the metrics samples stored in ``chunks``, by node ID and oldest first."""
     by_node: dict[str, dict[int, StoredSample]] = {}
     keys: dict[bytes, tuple[str, str]] = {}
     for chunk in chunks:
@@ -123,7 +135,7 @@ def samples_of(chunks: Iterable[Chunk]) -> Mapping[str, Sequence[StoredSample]]:
 
 
 def thinned(chunk: Chunk) -> Chunk:
-    """Keeps each node's last sample of every ``THINNED_INTERVAL``, with the peak values of that interval."""
+    """Downsamples metrics to one sample per node and ``THINNED_INTERVAL``, keeping the peak values of each interval."""
     result = Chunk()
     for node_id, samples in samples_of([chunk]).items():
         for group in _intervals(samples):

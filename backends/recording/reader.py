@@ -1,4 +1,4 @@
-"""Reads a recording or a snapshot file. Every file is untrusted."""
+"""Reads a cluster's history from a recording or an exported snapshot file. The content is treated as untrusted."""
 
 from __future__ import annotations
 
@@ -31,30 +31,36 @@ if TYPE_CHECKING:
 _BY_ID = frozenset({*FIELDS.values(), "stacks", "own_configs", "relays", "relays_seen", "relay_networks"})
 #: Milliseconds for which a sample of metrics or connections stays valid.
 SAMPLE_LIFE = 2 * THINNED_INTERVAL
-#: Most bytes of objects that one call returns.
+#: Maximum total size of the objects that one call returns, in bytes.
 _MAX_RESULT = 256 << 20
 
 
 def open_recording(path: Path) -> RecordedHistory:
-    """Opens a file for reading, from any thread. Raises ``RecordingError``."""
+    """Opens a recording read-only. The result may be used from any thread. Raises ``RecordingError``."""
     return RecordingReader(Database.for_reading(path))
 
 
 def open_recording_of(state_folder: Path, snapshot: Snapshot) -> RecordedHistory | None:
-    """Opens a live cluster's recording, if it has one. Raises ``RecordingError``."""
+    """Opens the recording of the cluster that ``snapshot`` describes; ``None`` if none exists.
+
+    Raises ``RecordingError``.
+    """
     path = recording_path(state_folder, snapshot)
     return open_recording(path) if os.path.exists(path) else None
 
 
 class RecordingReader:
-    """Implements ``RecordedHistory``. It sees what a recorder adds to the file meanwhile."""
+    """Implements ``RecordedHistory`` for an SQLite file, which a recorder may still be appending to."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
         self._decoded: dict[str, dict[bytes, Any]] = {}
-        """The objects of the last state, by stream and stored value. Unchanged objects keep their identity."""
+        """Cache of the objects that were decoded last, by data type and encoded bytes.
+
+        An object that has not changed between two reads is returned as the same instance.
+        """
         self._samples: tuple[Sequence[Any], Mapping[str, Sequence[StoredSample]]] = ((), {})
-        """The rows of metrics that were read last, and their samples."""
+        """Cache of the last metrics read: (the database rows, their samples by node ID)."""
         try:
             with database.transaction():
                 self._name = str(database.value("SELECT substr(name, 1, 200) FROM about LIMIT 1") or "")
@@ -162,7 +168,11 @@ class RecordingReader:
     def _entries(
         self, stream: str, since: int, until: int, current: Mapping[bytes, bytes]
     ) -> Iterator[tuple[int, bytes, bytes]]:
-        """Yields (time, key, value) in time order. A key frame removes the keys of ``current`` that it lacks."""
+        """Yields (time, key, value) for the recorded versions of one type of object, in time order.
+
+        ``current`` holds the objects that the caller has seen so far. If one of them is missing from a key frame (a
+        full copy of the state), an entry with the value ``REMOVED`` is yielded for it.
+        """
         for start, chunk in periods(self._database, stream, since, until):
             entries = sorted(zip(chunk.times, chunk.keys, chunk.values, strict=True), key=itemgetter(0))
             present = {key for time, key, _ in entries if time == start}
@@ -186,7 +196,9 @@ class RecordingReader:
         return ()
 
     def _samples_before(self, time: int) -> Mapping[str, Sequence[StoredSample]]:
-        """Returns each node's samples that are still valid at ``time``."""
+        """Returns the metrics samples recorded shortly before ``time``, by node ID. See ``_valid_period`` for the
+        range.
+        """
         since, until = self._valid_period(time)
         query = "SELECT id, first, last FROM chunks WHERE stream = ? AND last >= ? AND first <= ? ORDER BY last, id"
         rows = self._database.times(query, values.METRICS, since, until)
@@ -200,7 +212,10 @@ class RecordingReader:
         return {node_id: samples for node_id, samples in valid.items() if samples}
 
     def _valid_period(self, time: int) -> tuple[int, int]:
-        """Returns the period whose samples describe the state at ``time``. It does not reach across a gap."""
+        """Returns the (start, end) of the period whose metrics samples are recent enough to show at ``time``.
+
+        It is at most ``SAMPLE_LIFE`` long, and does not extend back across an interruption of the recording.
+        """
         spans = self._database.times("SELECT first, last FROM spans WHERE first <= ? ORDER BY first DESC LIMIT 1", time)
         until = min(time, spans[0][1]) if spans else time
         gap = self._database.times("SELECT last FROM spans WHERE last < ? ORDER BY first DESC LIMIT 1", until)
@@ -226,7 +241,10 @@ def _node_load(sample: StoredSample) -> Load | None:
 
 
 def stored_state(database: Database, stream: str, key_frame: int, time: int) -> dict[bytes, bytes]:
-    """Returns the keys and values of a stream at ``time``, given the last key frame at or before it."""
+    """Returns the encoded objects of one type, such as ``tasks``, as they were at ``time``.
+
+    ``key_frame`` is the time of the last full copy of the state at or before ``time``. Later changes are applied to it.
+    """
     state: dict[bytes, bytes] = {}
     for chunk in database.chunks(stream, key_frame, time):
         state.update(chunk.known_at(time))
@@ -234,7 +252,11 @@ def stored_state(database: Database, stream: str, key_frame: int, time: int) -> 
 
 
 def periods(database: Database, stream: str, since: int, until: int) -> Iterator[tuple[int, Chunk]]:
-    """Yields (start, entries) from each key frame to the next. The first one is moved forward to ``since``."""
+    """Yields (start time, entries) for each interval between two key frames (full copies of the state).
+
+    The entries are all objects of type ``stream`` at the start time, followed by their changes. The first interval is
+    trimmed to start at ``since``.
+    """
     key_frames = database.key_frames(since, until)
     for key_frame, following in zip(key_frames, [*key_frames[1:], until + 1], strict=False):
         start, state, changes = max(key_frame, since), dict[bytes, bytes](), Chunk()

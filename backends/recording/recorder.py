@@ -1,4 +1,7 @@
-"""Records a live cluster. It only listens to the cluster and reads logs; a worker thread writes the file."""
+"""Records a live cluster's history to an SQLite file.
+
+It changes nothing in the cluster: it subscribes to state changes and reads logs. A worker thread writes the file.
+"""
 
 from __future__ import annotations
 
@@ -26,30 +29,30 @@ from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
 from backends.state.waiting import wait_until
 from backends.traffic.flow import Traffic
 
-#: What a cluster must watch while it is recorded.
+#: The data that must be fetched and kept current while a cluster is recorded.
 RECORDED = Interest(kinds=frozenset(FIELDS), alarm_load=True, traffic=True)
-#: Seconds between commits: the most that a crash loses.
+#: Seconds between commits. A crash loses at most this much data.
 COMMIT_INTERVAL = 2.0
 #: Changes within this many seconds are recorded as one.
 RESOLUTION = 0.1
-#: Seconds between samples of the connections, by service and by task.
+#: Seconds between samples of the network connections, grouped by service (``False``) and by task (``True``).
 _TRAFFIC_INTERVALS = {False: 60.0, True: 300.0}
-#: Seconds until the first of them, so that the nodes have reported.
+#: Seconds before the first sample of the connections, to give the nodes time to report them.
 _FIRST_TRAFFIC = 10.0
-#: Seconds that the first listings may take before the recording starts without them.
+#: Seconds to wait for the initial lists of Docker objects before recording starts without them.
 _LISTING_TIMEOUT = 5.0
-#: A longer pause, as when the machine was suspended, is a gap.
+#: A pause of more than this many seconds, as when the machine was suspended, is recorded as an interruption.
 _MAX_PAUSE = 30.0
 #: Seconds between attempts while the file cannot be written.
 _RETRY_DELAY = 5.0
-#: Most moments kept in memory while the disk is slow. Later ones are recorded as one.
+#: Maximum number of states buffered in memory while the disk is slow. Further changes are merged into the last one.
 _MAX_MOMENTS = 100
 
 
 class _Captured(NamedTuple):
     at: float
     snapshot: Snapshot | None
-    """``None`` starts a gap."""
+    """The cluster's state; ``None`` marks the start of an interruption in the recording."""
     events: Sequence[Event] = ()
     alarms: Sequence[Alarm] | None = None
 
@@ -62,11 +65,13 @@ class _Commit:
 
 
 class ClusterRecorder:
-    """Records a cluster.
+    """Records a live cluster's state, events, metrics and alarms to a file.
 
-    ``on_start`` receives the file once it is locked, and again if the engine joins or leaves a swarm. From then on, the
-    cluster must watch ``RECORDED``. ``on_notice`` receives a message when the file is set aside, cannot be written, or
-    can be written again.
+    ``on_start`` is called with the file's path once the file is locked, and again if the engine joins or leaves a
+    swarm. The caller must then make the cluster fetch the data listed in ``RECORDED``.
+
+    ``on_notice`` is called with a message for the user when an unusable file is renamed, when writing fails, and when
+    writing resumes.
     """
 
     def __init__(
@@ -86,7 +91,7 @@ class ClusterRecorder:
         self._batch = _Commit()
         self._seen_events = self._alarm_events = 0
         self._captured_at = 0.0
-        """When the last moment was captured; 0 during a gap."""
+        """When the cluster's state was last captured; 0 while the engine is disconnected."""
         self._traffic_at: dict[bool, float] = {}
         self._writer: RecordingWriter | None = None
         self._problem = ""
@@ -107,7 +112,7 @@ class ClusterRecorder:
                 await asyncio.shield(loop.run_in_executor(thread, self._close, self._batch))
 
     async def _record(self, path: Path, thread: ThreadPoolExecutor) -> None:
-        """Returns when the cluster belongs in another file."""
+        """Records to ``path`` until the cluster's ID changes, which happens if the engine joins or leaves a swarm."""
         loop = asyncio.get_running_loop()
         fetcher = LastLinesFetcher(self._cluster, lambda *log: self._batch.logs.append(log))
         with contextlib.ExitStack() as stack:
@@ -140,7 +145,7 @@ class ClusterRecorder:
             moments.append(_Captured(now, None))
         self._captured_at = now if is_live else 0.0
         if not is_live:
-            return  # the events wait in the cluster's log
+            return  # new events stay in ``cluster.events``, and are recorded after reconnecting
         log = self._cluster.events
         events, self._seen_events = log.after(self._seen_events), log.total
         last = moments[-1] if moments else None
@@ -149,7 +154,10 @@ class ClusterRecorder:
         moments.append(_Captured(now, snapshot, events, alarms))
 
     def _sample(self) -> None:
-        """Captures the present, with the alarms and connections, which are too costly to compute for each change."""
+        """Captures the cluster's current state, together with its alarms and network connections.
+
+        This runs periodically, because alarms and connections are too expensive to compute after every change.
+        """
         cluster, now = self._cluster, time.time()
         if cluster.snapshot.link.state is LinkState.LIVE:
             events, self._alarm_events = cluster.events.after(self._alarm_events), cluster.events.total
@@ -178,7 +186,7 @@ class ClusterRecorder:
             pass  # the first write tries again, and reports it
 
     def _store(self, batch: _Commit) -> str:
-        """Writes and commits a batch. Returns a message when writing fails or recovers."""
+        """Writes and commits the buffered data. Returns a message for the user when writing fails or resumes."""
         writer, before = self._writer, self._problem
         if writer is None:
             return ""
@@ -215,7 +223,10 @@ def _is_identified(snapshot: Snapshot) -> bool:
 
 
 def _is_listed(snapshot: Snapshot) -> bool:
-    """Returns whether the first listings have arrived. Without them, the objects would seem to be created later."""
+    """Returns whether the initial lists of Docker objects have loaded from the manager and all connected nodes.
+
+    If recording began before that, a replay would show existing objects as newly created.
+    """
     managed = SWARM_KINDS if snapshot.is_manager and not snapshot.manager_problem else frozenset()
     states = {node_id: link.state for node_id, link in snapshot.links.items()} | {snapshot.node_id: LinkState.LIVE}
     local = {(kind, node_id) for kind in LOCAL_KINDS for node_id, state in states.items() if state is LinkState.LIVE}

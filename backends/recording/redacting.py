@@ -1,4 +1,7 @@
-"""Redacts whole objects of the model before they are stored. It visits every field, so it also covers new ones."""
+"""Removes secrets from Docker objects before they are recorded.
+
+It walks all fields generically, so fields that are added to the model later are covered too.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +27,9 @@ from backends.redaction import (
 
 T = TypeVar("T")
 
-#: Results kept per function. Most texts recur, and redacting one takes far longer than looking it up.
+#: Cache size per function. Most strings recur, and redacting one takes far longer than looking it up.
 _CACHED = 50_000
-#: Characters that are kept of one text.
+#: Strings are truncated to this many characters.
 _MAX_TEXT = 65_536
 #: Shorter secrets, such as ``true``, would also match ordinary words of a log.
 _MIN_SECRET = 6
@@ -35,7 +38,10 @@ _BASE64_LINE = re.compile(r"(?<![A-Za-z0-9+/=])[A-Za-z0-9+/=]++$", re.MULTILINE)
 
 
 class Redactor:
-    """Returns copies of values without secrets, and with numbers and texts that a reader accepts."""
+    """Returns a deep copy of a value with its secrets redacted.
+
+    It also clamps numbers and truncates long strings, so that the result passes validation when the recording is read.
+    """
 
     def __init__(self) -> None:
         self._text: Callable[[str], str] = lru_cache(_CACHED)(_text)
@@ -90,10 +96,10 @@ class Redactor:
 
 
 def redacted_lines(lines: Sequence[str], environment: Sequence[str] = ()) -> list[str]:
-    """Redacts log lines. They are one text, because a private key spans several.
+    """Redacts secrets in log lines. The lines are processed together, because a private key spans several of them.
 
-    The secrets in the program's ``environment``, which has its variables and command line, are hidden wherever it has
-    printed them, also without their names.
+    ``environment`` holds the program's environment variables and command line. Any secret value found there is hidden
+    wherever it appears in the log, even without the variable's name.
     """
     text = "\n".join(lines)
     if (end := _END_OF_KEY.search(text)) and "-----BEGIN" not in text[: end.start()]:  # the lines start within a key
@@ -110,7 +116,7 @@ def _secret_fields(kind: type[msgspec.Struct]) -> tuple[str, ...]:
 
 
 def _is_plain(text: str) -> bool:
-    """Returns whether a text is empty or one word, such as an ID or a state, in which no secret can be recognised."""
+    """Returns whether ``text`` is empty or a short alphanumeric word, such as an ID, that needs no redaction."""
     return not text or (len(text) <= 64 and text.isalnum())
 
 

@@ -1,7 +1,7 @@
-"""The streams of a recording, and typed decoding of their values.
+"""Defines the types of data in a recording ("streams", such as ``tasks`` or ``events``), and decodes their values.
 
 Values are MessagePack maps with the model's field names. Decoding ignores unknown fields and fills in missing ones, so
-releases with different fields read each other's files.
+releases with different fields can read each other's files.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from backends.state.alarms import Alarm
 
 T = TypeVar("T")
 
-#: Streams that are not part of the state. That of a task's log is ``LOG`` followed by the task's ID.
+#: Streams that are not part of the cluster's state. A task's log is in the stream ``LOG`` followed by the task's ID.
 EVENTS, METRICS, TRAFFIC, TASK_TRAFFIC, LOG = "events", "metrics", "traffic", "task_traffic", "log/"
 ALARMS = "alarms"
 _FIELDS = {name: hint for name, hint in get_type_hints(Snapshot).items() if name not in ("caches", "load")}
@@ -33,12 +33,13 @@ MAPPINGS: dict[str, tuple[Any, ...]] = {
     name: get_args(hint) for name, hint in _FIELDS.items() if get_origin(hint) is Mapping
 } | {ALARMS: (tuple[str, str, float], Alarm)}
 SCALARS: dict[str, Any] = {name: hint for name, hint in _FIELDS.items() if name not in MAPPINGS}
-#: The streams that key frames cover.
+#: The streams that are included in a key frame, the periodic full copy of the cluster's state.
 STATE = (*MAPPINGS, *SCALARS)
 
 #: Largest magnitudes. Most floats are times, and even the difference of two must be a valid date.
 MAX_FLOAT, MAX_INT = 3e10, 2**64 - 1
-#: Most objects that one call decodes, including nested ones and labels. An empty object takes one byte in the file.
+#: Maximum objects decoded per call, including nested ones and labels. A size limit is not enough, because an empty
+#: object takes only one byte in the file.
 _MAX_OBJECTS = 8_000_000
 _BATCH = 500_000
 _TEXTS = (dict[str, str], tuple[str, ...])
@@ -47,7 +48,9 @@ encode = msgspec.msgpack.Encoder().encode
 
 
 def decode_all(kind: type[T], values: Iterable[bytes]) -> list[T]:
-    """Decodes untrusted values. Raises ``InvalidContent`` for a wrong type or an absurd number."""
+    """Decodes untrusted MessagePack values as ``kind``. Raises ``InvalidContent`` for a wrong type or out-of-range
+    number.
+    """
     decode = _decoder(kind).decode  # type: ignore[arg-type]
     objects: list[T] = []
     checked = size = count = 0
@@ -71,9 +74,10 @@ def decode(kind: type[T], value: bytes) -> T:
 
 
 def encode_event(event: Event) -> tuple[bytes, bytes]:
-    """Returns a key that sorts the events of one service and one object together, and the value.
+    """Encodes a Docker event for storage, and returns (sort key, encoded event).
 
-    Events are most of a recording, so ``time`` is stored as 0 if ``time_nano`` implies it.
+    The key sorts the events of the same service and object next to each other, so that they compress well. To save
+    space, ``time`` is stored as 0 if it can be computed from ``time_nano``.
     """
     parts = (event.name.partition(".")[0], event.id)
     key = b"".join(zlib.crc32(part.encode()).to_bytes(4)[:2] for part in parts)
@@ -90,7 +94,11 @@ def _decoder(kind: Any) -> msgspec.msgpack.Decoder[Any]:
 
 
 def _check(values: Sequence[Any]) -> int:
-    """Checks all numbers in ``values``, one field at a time, which is fast. Returns the number of objects."""
+    """Raises ``InvalidContent`` if any number nested in ``values`` is out of range. Returns the count of nested
+    objects.
+
+    For speed, it checks one field across all values at a time, instead of one value at a time.
+    """
     count, kinds = 0, set(map(type, values))
     for kind in kinds:
         group: Sequence[Any] = values if len(kinds) == 1 else [value for value in values if type(value) is kind]
@@ -110,7 +118,7 @@ def _check(values: Sequence[Any]) -> int:
 
 @cache
 def _fields_to_check(kind: type) -> tuple[list[attrgetter[Any]], list[attrgetter[Any]]]:
-    """Returns getters for the fields that may hold numbers, and for those that hold several texts."""
+    """Returns two lists of getters for a class: for fields that may contain numbers, and for collections of strings."""
     hints = get_type_hints(kind).items()
     nested = [attrgetter(name) for name, hint in hints if hint not in (str, bool, *_TEXTS)]
     return nested, [attrgetter(name) for name, hint in hints if hint in _TEXTS]

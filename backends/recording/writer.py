@@ -1,4 +1,7 @@
-"""Writes a recording. It is synchronous and takes explicit times; ``recorder.py`` feeds it from a live cluster."""
+"""Writes a cluster's history to a recording file.
+
+The code is synchronous, and the caller supplies all times. ``recorder.py`` connects it to a live cluster.
+"""
 
 from __future__ import annotations
 
@@ -32,29 +35,30 @@ from backends.traffic.flow import Traffic
 
 #: Rows are merged after this many milliseconds, or bytes before compression.
 _MERGE_AFTER, _MERGE_SIZE = 1_200_000, 12 << 20
-#: A key frame follows after this many milliseconds, or bytes of changes. Together they bound the cost of a jump.
+#: A key frame (a full copy of the state) is written after this many milliseconds, or bytes of changes. This limits how
+#: much a replay must read to jump to any time.
 _KEY_FRAME_AFTER, _KEY_FRAME_SIZE = 3 * 3_600_000, 16 << 20
 #: Milliseconds by which the clock may step back before the recording starts over.
 _MAX_STEP_BACK = 900_000
-#: Stored events that new ones are compared with after a restart: each engine sends its last 256 again.
+#: Number of stored events loaded after a restart to detect duplicates, since each engine sends its last 256 again.
 _REMEMBERED_EVENTS = 20_000
-#: Most events that are kept in memory while the file cannot be written.
+#: Maximum number of events that are kept in memory while the file cannot be written.
 _MAX_WAITING_EVENTS = 10_000
 _LAST_TIME = "SELECT last FROM spans ORDER BY first DESC LIMIT 1"
 _EXTEND_SPAN = "UPDATE spans SET last = ? WHERE first = (SELECT max(first) FROM spans)"
 _MISSING = object()
 
-#: Fewest seconds between two stored samples of a node's metrics.
+#: Minimum seconds between two stored samples of a node's metrics.
 _METRICS_INTERVAL = 25.0
 #: Milliseconds between checks that the file can still be read.
 _CHECK_AFTER = 60_000
 
 
 class RecordingWriter:
-    """The only writer of a file. It redacts all that it is given, and buffers it until ``flush`` or ``close``.
+    """Writes a recording, and holds its lock. All data is redacted, and buffered until ``flush`` or ``close``.
 
-    Any method may raise ``RecordingError``. The writer stays usable: it has lost the buffered state, and the next
-    ``write`` starts a new span. Not thread-safe.
+    Any method may raise ``RecordingError``. The buffered state is then lost, but the writer stays usable: the next
+    ``write`` starts a new recorded period. Not thread-safe.
     """
 
     def __init__(
@@ -65,10 +69,13 @@ class RecordingWriter:
         *,
         report: Callable[[str], None] = lambda _: None,
     ) -> None:
-        """Takes the lock. ``report`` receives a message whenever a file is set aside."""
+        """Locks the recording at ``path``.
+
+        ``report`` is called with a message for the user whenever an unusable file is renamed to start a new one.
+        """
         self.path, self._name, self._limits, self._report = path, name, limits, report
         self._share = limits.size // 16
-        """Most bytes that are added between two key frames."""
+        """Maximum bytes written between two key frames (full copies of the state): 1/16 of the size limit."""
         self._redacted = Redactor()
         self._lock: int | None = lock_recording(path)
         self._database: Database | None = None
@@ -79,7 +86,7 @@ class RecordingWriter:
         self._in_span = False
         self._objects: dict[str, Mapping[Any, Any]] = {}
         self._stored: dict[str, dict[Any, tuple[bytes, bytes]]] = defaultdict(dict)
-        """The encoded key and value of each of ``_objects``."""
+        """The encoded (key, value) of each object in ``_objects``, used to detect changes."""
         self._loads: dict[str, NodeLoad] = {}
         self._taken = 0.0
         self._as_of: tuple[object, Mapping[Any, float]] = (None, {})
@@ -91,7 +98,10 @@ class RecordingWriter:
         self.close()
 
     def open(self) -> Database:
-        """Opens the file unless it is open, and sets a damaged one aside. The other methods call this when needed."""
+        """Opens the file if it is not open yet. A damaged file is renamed, and a new one is created.
+
+        The other methods call this when needed.
+        """
         if self._database is None:
             try:
                 return self._open()
@@ -123,16 +133,20 @@ class RecordingWriter:
 
     @property
     def _target_size(self) -> int:
-        """Leaves room for the next rows, and for the write-ahead log, which deleting a period fills with as much."""
+        """The size in bytes to which the file is trimmed.
+
+        It is below the size limit, to leave room for new rows and for SQLite's write-ahead log, which grows by the
+        amount of data that is deleted.
+        """
         return self._limits.size - 3 * self._share // 2 - min(2 * self._share, 16_000_000)
 
     def write(
         self, at: float, snapshot: Snapshot, events: Iterable[Event] = (), alarms: Sequence[Alarm] | None = None
     ) -> None:
-        """Records the state from ``at`` on, with its metrics, and the events that led to it.
+        """Records the cluster's state and metrics at time ``at``, and the Docker events since the previous call.
 
-        The time since the previous call counts as recorded, unless ``interrupt`` was called. ``alarms`` stay as they
-        were if omitted.
+        The time since the previous call counts as recorded, unless ``interrupt`` was called. If ``alarms`` is ``None``,
+        the recorded alarms stay unchanged.
         """
         try:
             with self._recovering():
@@ -161,7 +175,11 @@ class RecordingWriter:
         self._add_metrics(snapshot.load)
 
     def _monotonic(self, clock: int) -> int:
-        """Returns the time to record. After the clock has stepped back, it runs at half speed until they meet."""
+        """Converts the system time ``clock`` (in milliseconds) to a recording time that never goes backwards.
+
+        If the system clock is set back, the recording time advances at half speed until the clock catches up. If it is
+        set back by more than ``_MAX_STEP_BACK``, a new file is started.
+        """
         self.open()
         if self._time - clock > _MAX_STEP_BACK:
             self._flush()
@@ -192,7 +210,10 @@ class RecordingWriter:
             yield values.ALARMS, {(*alarm.id, alarm.since): alarm for alarm in alarms}
 
     def _changes(self, stream: str, objects: Mapping[Any, Any]) -> Iterator[tuple[bytes, bytes]]:
-        """Yields the entries that turn the stream's last objects into ``objects``."""
+        """Yields the encoded (key, value) of each object that was added, changed or removed since the previous call.
+
+        ``stream`` names the type of the objects, such as ``tasks``. A removed object has the value ``REMOVED``.
+        """
         before, stored = self._objects.get(stream, {}), self._stored[stream]
         if objects is before:
             return
@@ -210,7 +231,9 @@ class RecordingWriter:
                 yield stored.pop(id)[0], REMOVED
 
     def _encoded(self, value: object) -> bytes:
-        """Returns a redacted value. One that a reader would refuse for its size is left out."""
+        """Redacts and encodes a value. Returns ``REMOVED`` if it exceeds ``MAX_VALUE`` bytes, which readers would
+        reject.
+        """
         data = encode(self._redacted(value))
         return data if len(data) <= MAX_VALUE else REMOVED
 
@@ -249,7 +272,9 @@ class RecordingWriter:
             add_sample(self._pending[values.METRICS], node_id, self._time, load)
 
     def keep_events(self, at: float, events: Iterable[Event]) -> None:
-        """Keeps the newest events in memory while the file cannot be written. They are stored once it can."""
+        """Buffers the newest Docker events in memory while the file cannot be written, to store them once writing
+        resumes.
+        """
         self._add_events(events, max(self._time, milliseconds(at)))
         waiting = self._pending[values.EVENTS]
         if len(waiting.keys) > _MAX_WAITING_EVENTS:
@@ -264,23 +289,26 @@ class RecordingWriter:
                 self._unmerged_size += len(value)
 
     def write_traffic(self, traffic: Traffic, *, by_task: bool) -> None:
-        """Records the connections at the time of the last ``write``."""
+        """Records the cluster's network connections, with the timestamp of the last ``write``."""
         if self._in_span:
             self._add(values.TASK_TRAFFIC if by_task else values.TRAFFIC, b"", self._encoded(traffic))
 
     def write_last_lines(self, task_id: str, lines: Sequence[str], environment: Sequence[str] = ()) -> None:
-        """Records the end of a failed task's log. The secrets in its ``environment`` are hidden in it."""
+        """Records the last log lines of a failed task.
+
+        ``environment`` holds the task's variables and command line. Secrets found there are redacted from the lines.
+        """
         value = encode(redacted_lines(lines, environment))
         if self._in_span and len(value) <= MAX_VALUE:
             self._add(values.LOG + task_id, b"", value)
 
     def interrupt(self) -> None:
-        """Ends the span at the last ``write``. The time until the next one is a gap."""
+        """Ends the current recorded period. The time from the last ``write`` to the next counts as not recorded."""
         self.flush()
         self._in_span = False
 
     def flush(self) -> None:
-        """Commits what is buffered, and enforces the limits."""
+        """Commits the buffered data, and deletes old data to stay within the age and size limits."""
         with self._recovering():
             self._flush()
             if self._database is not None and self._in_span:
@@ -306,7 +334,9 @@ class RecordingWriter:
         self._pending.clear()
 
     def _check(self) -> None:
-        """Reads the file as a reader would. This connection's cached pages would hide damage."""
+        """Checks that the file is still readable. It uses a new connection, since the writer's page cache would hide
+        damage.
+        """
         self._checked_at = self._time
         with contextlib.closing(Database.for_reading(self.path)) as reader, reader.transaction():
             reader.times(_LAST_TIME)
@@ -331,14 +361,19 @@ class RecordingWriter:
             raise
 
     def _make_room(self, database: Database, error: RecordingFull) -> None:
-        """Deletes the oldest period if the size limit, not the disk, has stopped a write."""
+        """Deletes the oldest recorded data after a write has hit the size limit. Does nothing if the disk is nearly
+        full.
+        """
         with contextlib.suppress(RecordingError, OSError):
             if shutil.disk_usage(self.path.parent).free > self._limits.size:
                 error.hint = "If this goes on, the size limit is too low for this cluster: raise record.max_size."
                 compaction.delete_oldest(database, 0, compaction.used_bytes(database) - 1)
 
     def _set_aside(self, suffix: str, reason: str) -> None:
-        """Renames the file. It replaces the last one with that suffix, so that such files cannot fill the disk."""
+        """Renames an unusable recording by appending ``suffix``, so that a new one can start, and tells the user.
+
+        An older file with the same suffix is overwritten, so that such files cannot fill the disk.
+        """
         self._close_file()
         aside = self.path.with_name(f"{self.path.name}.{suffix}")
         try:

@@ -1,1 +1,1 @@
-"""Shows a recording as a cluster that stands at a chosen time, and compares that time with another."""
+"""Replays a recording: shows the cluster as it was at a chosen time, and compares its state at two times."""

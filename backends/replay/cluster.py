@@ -1,4 +1,4 @@
-"""Implements ``Cluster`` on a recording. It has no connection, so nothing can reach an engine through it."""
+"""Implements the ``Cluster`` interface with recorded data. It has no connection, so it can never contact an engine."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 _T = TypeVar("_T")
-#: Maximum number of graphs whose metrics are read together with the next moment.
+#: Maximum number of graphs whose metrics are preloaded when the replay moves to another time.
 _MAX_GRAPHS = 100
 _NO_RESPONSES = "The engine's responses were not recorded."
 
@@ -54,14 +54,18 @@ class _NoLink(NodeLink):
 
 
 class ReplayedEvents:
-    """The events up to the replayed time. Implements ``EventLog``."""
+    """The recorded Docker events up to the time being replayed. Implements ``EventLog``."""
 
     def __init__(self) -> None:
         self.total = 0
         self._events: Sequence[Event] = ()
 
     def show(self, events: Sequence[Event]) -> None:
-        """Replaces the events. One that stays keeps its number, by which the cursor of a list follows it."""
+        """Replaces the list of events after the replay has moved to another time.
+
+        ``total`` is adjusted so that an event in both lists keeps its sequence number. The UI uses that number to keep
+        the cursor on the same event.
+        """
         old, self._events = self._events, events
         if old and old[-1] in events:
             self.total += len(events) - 1 - events.index(old[-1])
@@ -78,7 +82,7 @@ class ReplayedEvents:
 
 
 class ReplayedTraffic(ConnectionTable):
-    """The connections at the replayed time."""
+    """The recorded network connections at the time being replayed."""
 
     def __init__(self, moment: ReplayedMoment) -> None:
         super().__init__()
@@ -90,7 +94,10 @@ class ReplayedTraffic(ConnectionTable):
 
 
 class ReplayCluster:
-    """A recorded cluster, which stands at one time until it is moved. It closes ``recording`` when it is closed."""
+    """Presents a recording as a cluster that is frozen at one point in time. ``move`` selects another time.
+
+    Closing it also closes ``recording``.
+    """
 
     nodes = None
     request_stats = RequestStats()
@@ -109,16 +116,17 @@ class ReplayCluster:
 
     @property
     def spans(self) -> Spans:
-        """The recorded periods, as of the last move."""
+        """The (start, end) of each recorded period, as read by the last ``move``."""
         return self.moment.spans
 
     def clock(self) -> float:
         return self.moment.at
 
     async def move(self, at: float, steps: Sequence[TimeStep] = (), *, settle: bool = False) -> ReplayedMoment:
-        """Moves to ``at``, and from there by ``steps``. If that raises ``BackendError``, the cluster has not moved.
+        """Jumps to the recorded time ``at``, then applies ``steps``, such as "one event back".
 
-        Everything changes at once, so listeners are not notified: the caller redraws.
+        If reading raises ``BackendError``, the replay stays where it was. Subscribers are not notified, because all
+        data changes at once; the caller must redraw.
         """
         graphs = tuple(self._graphs)[:_MAX_GRAPHS]
         self._show(await self._read(lambda recording: read_moment(recording, at, steps, graphs, settle=settle)))
@@ -150,7 +158,10 @@ class ReplayCluster:
         return await self._read(lambda recording: recording.last_lines(task_id))
 
     def history(self, name: str) -> Sequence[Load]:
-        """Returns nothing at first; listeners are notified when the metrics have been read."""
+        """Returns the recorded metrics of a node or container, for a graph.
+
+        If they are not cached, returns an empty sequence, loads them in the background, and then notifies subscribers.
+        """
         self._graphs[name] = None
         if name not in self._histories and self._loading is None:
             self._loading = asyncio.create_task(self._load_histories(), name="recorded metrics")

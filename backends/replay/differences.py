@@ -1,4 +1,4 @@
-"""Compares two states of a cluster. Pure."""
+"""Compares a cluster's state at two points in time. Does no I/O."""
 
 from __future__ import annotations
 
@@ -25,7 +25,11 @@ _CPUS = frozenset({"nano_cpus", "resources.limit_cpu", "resources.reserve_cpu"})
 
 
 class ChangedField(Struct, frozen=True):
-    """A field's redacted values. An empty one means that it is not set, or that a list lacks the item."""
+    """The old and new value of a field that changed, with secrets redacted.
+
+    An empty string means that the field is not set. For a list, ``before`` has the removed items and ``after`` the
+    added ones.
+    """
 
     field: str
     before: str
@@ -42,12 +46,12 @@ class Difference(Struct, frozen=True):
 
 
 class NotCompared(Struct, frozen=True):
-    """Objects of one kind that one of the states lacks, so that nothing is known about their differences."""
+    """A type of object that could not be compared, because it was not loaded at one of the two times (``side``)."""
 
     kind: Kind
     side: Literal["before", "after"]
     nodes: tuple[str, ...] = ()
-    """Names of the nodes concerned; empty for all objects of the kind."""
+    """Names of the nodes whose objects were not loaded; empty if the whole list is missing."""
 
 
 class StateComparison(Struct, frozen=True):
@@ -56,7 +60,10 @@ class StateComparison(Struct, frozen=True):
 
 
 def compare(before: Snapshot, after: Snapshot) -> StateComparison:
-    """Returns the objects that differ, by kind and name. ``before`` is recorded, so ``after`` is redacted alike."""
+    """Returns the Docker objects that differ between two states of a cluster, sorted by type and name.
+
+    Secrets in ``before`` were redacted when it was recorded, so both sides are redacted before they are compared.
+    """
     differences: list[Difference] = []
     unknown: list[NotCompared] = []
     sides: dict[Literal["before", "after"], Snapshot] = {"before": before, "after": after}
@@ -82,7 +89,7 @@ def _is_listed(state: Snapshot, kind: Kind) -> bool:
 
 
 def _unread_nodes(state: Snapshot, kind: Kind) -> set[str]:
-    """Returns the nodes whose own objects of ``kind`` are missing or out of date."""
+    """Returns the IDs of the nodes whose containers or local networks (``kind``) are missing or stale in ``state``."""
     if kind not in _PER_NODE:
         return set()
     live = {node_id for node_id, link in state.links.items() if link.state is LinkState.LIVE}
@@ -108,7 +115,7 @@ def _differences(before: Snapshot, after: Snapshot, kind: Kind, unread: set[str]
 
 
 def _knows(state: Snapshot, node_id: str) -> bool:
-    """False if the state cannot tell whether the node exists, as on a worker."""
+    """Returns whether ``state`` has enough data to tell if a node exists. A worker, for example, cannot list nodes."""
     return node_id == state.node_id or node_id in state.links or Kind.NODE in state.listed
 
 
@@ -120,7 +127,10 @@ def _changed_fields(old: Mapping[str, set[str]], new: Mapping[str, set[str]]) ->
 
 
 def _fields(value: Value, networks: Mapping[str, str], prefix: str = "") -> dict[str, set[str]]:
-    """Flattens an object. Lists become sets, because engines return mounts and ports in any order."""
+    """Flattens a Docker object into {dotted field name: set of values}, for comparison.
+
+    Lists become sets, because engines return mounts and ports in any order.
+    """
     fields: dict[str, set[str]] = {}
     for name, member in structs.asdict(value).items():
         path = prefix + name
@@ -149,7 +159,7 @@ def _scalar(path: str, value: Any) -> str:
 
 
 def _item(item: Any, networks: Mapping[str, str]) -> str:
-    """Formats one item of a list, such as a port, with the members that are set."""
+    """Formats one item of a list, such as a port or a mount, as text. Empty fields are omitted."""
     if isinstance(item, Attachment):
         return f"{item.network} {item.ipv4}".strip()
     if isinstance(item, Value):

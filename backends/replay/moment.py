@@ -1,4 +1,4 @@
-"""Reads everything that the views show of one recorded time."""
+"""Loads from a recording everything that the UI shows for one point in time."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class NotRecorded(BackendError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimeStep:
-    """A move by one event, or by a number of seconds. Negative values go back."""
+    """A step through a recording, by one Docker event or by a number of seconds. Negative values go back in time."""
 
     events: int = 0
     seconds: float = 0.0
@@ -38,19 +38,19 @@ class TimeStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplayedMoment:
-    """The cluster at the recorded time ``at``."""
+    """The cluster's recorded state, events, alarms and metrics at time ``at``."""
 
     at: float
     wanted: float
-    """The time that was asked for. It differs from ``at`` if it was not recorded."""
+    """The time that the user requested. If it was not recorded, ``at`` is the nearest time that was."""
     spans: Spans
     snapshot: Snapshot = EMPTY
     events: Sequence[Event] = ()
     alarms: Sequence[Alarm] = ()
     traffic: Mapping[bool, Traffic | None] = field(default_factory=dict)
-    """The connections by task (``True``) and by service."""
+    """The network connections, grouped by task (key ``True``) and by service (key ``False``)."""
     histories: Mapping[str, Sequence[Load]] = field(default_factory=dict)
-    """Metrics for the graphs that were on screen, so that they do not flicker."""
+    """Preloaded metrics for the graphs on screen, so that they do not flicker when the replay moves to this time."""
 
 
 def recorded_spans(recording: RecordedHistory) -> Spans:
@@ -68,9 +68,10 @@ def read_moment(
     *,
     settle: bool = False,
 ) -> ReplayedMoment:
-    """Reads the recorded time nearest to ``at``, or the one that ``steps`` lead to from there. Blocks.
+    """Loads the cluster's data for the recorded time nearest to ``at``, after applying ``steps`` to that time. Blocks.
 
-    With ``settle``, something occurred at ``at``, and the time that shows its result is read.
+    Set ``settle`` if ``at`` is the time of an event, such as a task failure. The time is then moved forward by up to a
+    few seconds, to when the recorded state first reflects the event.
     """
     spans = recorded_spans(recording)
     wanted, at = at, nearest_recorded(spans, at)
@@ -94,13 +95,16 @@ def read_moment(
 
 
 def read_state(recording: RecordedHistory, at: float) -> Snapshot:
-    """Returns the state at ``at``, without the connection attempts that would never end in a replay."""
+    """Returns the cluster's recorded state at time ``at``, adjusted for display in a replay.
+
+    For example, nodes that were still connecting are marked as unreachable, since a replay never connects to them.
+    """
     snapshot = recording.state_at(at)
     return replace(
         snapshot,
         link=Link(endpoint=snapshot.link.endpoint, state=LinkState.LIVE, since=at, fresh=at),
         links={node_id: _settled(link) for node_id, link in snapshot.links.items()},
-        stacks=stacks_of(lambda name: getattr(snapshot, name)),  # the views trust their IDs, and a file may lie
+        stacks=stacks_of(lambda name: getattr(snapshot, name)),  # rebuilt, since the file is untrusted
         failover="",
         network_faults=(),  # the Overview would test the network again
         caches=Caches(),  # some caches assume that time only moves forwards
@@ -109,5 +113,7 @@ def read_state(recording: RecordedHistory, at: float) -> Snapshot:
 
 def _settled(link: Link) -> Link:
     if link.state is LinkState.CONNECTING:
-        link = structs.replace(link, state=LinkState.UNREACHABLE, problem=link.problem or "It was not connected yet.")
+        link = structs.replace(
+            link, state=LinkState.UNREACHABLE, problem=link.problem or "The recorder had not connected to it yet."
+        )
     return structs.replace(link, next_try=None)

@@ -1,4 +1,4 @@
-"""Pure functions on the periods that a recording covers."""
+"""Looks up times within the periods that a recording covers. Does no I/O."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ _TIME_OF_DAY = re.compile(r"\d\d?:\d\d(:\d\d)?", re.ASCII)
 
 
 def nearest_recorded(spans: Spans, at: float, direction: int = 0) -> float:
-    """Returns ``at`` if it was recorded, else the nearest time that was. ``spans`` must not be empty.
+    """Returns ``at`` if it lies within one of the recorded periods ``spans``, otherwise the nearest time that does.
 
-    A ``direction`` of 1 or -1 crosses a gap forwards or backwards, even if its other side is nearer.
+    A ``direction`` of 1 prefers the next recorded time and -1 the previous one, even if the other is nearer. ``spans``
+    must not be empty.
     """
     if any(start <= at <= end for start, end in spans):
         return at
@@ -28,7 +29,7 @@ def nearest_recorded(spans: Spans, at: float, direction: int = 0) -> float:
 
 
 def around(spans: Spans, at: float) -> tuple[float | None, float | None]:
-    """Returns the last recorded time before, and the first after, the unrecorded time ``at``."""
+    """Returns (last recorded time before ``at``, first recorded time after it), for a time that was not recorded."""
     return (
         max((end for _, end in spans if end < at), default=None),
         min((start for start, _ in spans if start > at), default=None),
@@ -36,10 +37,13 @@ def around(spans: Spans, at: float) -> tuple[float | None, float | None]:
 
 
 def resolve_time(text: str, now: float, spans: Spans = (), shown: float | None = None, *, file: bool = False) -> float:
-    """Parses a time that the user typed. Raises ``ValueError``.
+    """Parses a time that the user typed, such as ``14:32``, into a Unix time. Raises ``ValueError``.
 
-    While the time ``shown`` is replayed, a bare time of day is the nearest one within the recording. In a ``file``,
-    durations and weekdays count back from its end; only ``today`` and ``yesterday`` refer to ``now``.
+    During a replay, ``shown`` is the time on screen and ``spans`` are the recorded periods. A time of day without a
+    date then means the nearest such time within the recording.
+
+    Set ``file`` when replaying an exported file. Durations and weekdays then count back from the end of the file, and
+    only ``today`` and ``yesterday`` are relative to ``now``.
     """
     if not spans or shown is None:
         return parse_time(text, now)

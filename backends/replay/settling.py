@@ -1,6 +1,7 @@
-"""Finds the time at which a recording shows what an event caused.
+"""Finds the time at which the recorded state first reflects a Docker event.
 
-An event arrives before the listing that contains its result. In between, a task that has failed still seems to run.
+An event is recorded before the affected object is fetched again. In between, a task that has failed still appears to be
+running.
 """
 
 from __future__ import annotations
@@ -17,11 +18,11 @@ from backends.replay.periods import Spans
 if TYPE_CHECKING:
     from backends.recording.api import RecordedHistory
 
-#: Most seconds by which a time is moved.
+#: Maximum seconds by which a time is moved forward to show an event's effect.
 MAX_LAG = 5.0
 #: Seconds after an event within which any change of its object counts as its result. Tasks are matched by state.
 _OBJECT_LAG = 2.0
-#: Seconds within which an event reaches the recorder, and the records of one occurrence agree on its time.
+#: Seconds that an event may take to reach the recorder, and by which two timestamps of one occurrence may differ.
 _DELIVERY = 0.25
 _MAX_EVENTS = 5000
 _KINDS = {kind.value: kind for kind in (Kind.TASK, Kind.SERVICE, Kind.NODE, Kind.CONTAINER)}
@@ -30,20 +31,28 @@ _CONTAINER_CHANGES = ("create", "start", "die", "destroy", "pause", "unpause", "
 
 
 class SettledTimes:
-    """Finds the times at which the recorded state agrees with the events. The methods block."""
+    """Finds times in a recording at which the objects' state has caught up with the Docker events.
+
+    The methods block.
+    """
 
     def __init__(self, recording: RecordedHistory, spans: Spans) -> None:
         self._recording, self._spans = recording, spans
         self._covered = (math.inf, math.inf)
         self._lags: Sequence[tuple[float, float]] = ()
-        """When each event around the ``_covered`` period occurred, and when its result was recorded; oldest first."""
+        """(Time of an event, time at which its effect was recorded) for the events near ``_covered``, oldest first."""
 
     def showing(self, at: float) -> float:
-        """Returns the time that shows what occurred at the recorded time ``at``."""
+        """Returns the time, at or shortly after ``at``, when the recorded state reflects the events that occurred at
+        ``at``.
+        """
         return self._settled(min(at + _DELIVERY, self._span_of(at)[1]))
 
     def adjacent_event(self, at: float, step: int) -> float | None:
-        """Returns the nearest time after (``step`` 1) or before (-1) ``at`` that shows another event and its result."""
+        """Returns the time at which the recorded state reflects the next (``step`` 1) or previous (-1) Docker event.
+
+        The search starts from ``at``. Returns ``None`` if there is no such event.
+        """
         recorded: float | None = at
         while recorded is not None and (recorded := self._recording.adjacent_event(recorded, step)) is not None:
             if ((settled := self._settled(recorded)) - at) * step > 0:
@@ -54,7 +63,11 @@ class SettledTimes:
         return next(((start, end) for start, end in self._spans if start <= at <= end), (at, at))
 
     def _settled(self, at: float) -> float:
-        """Also waits for the results of the events that occur meanwhile."""
+        """Returns the first time from ``at`` on when the recorded state reflects all Docker events so far.
+
+        That includes events that occur after ``at`` but before the result. It is at most ``MAX_LAG`` seconds after
+        ``at``.
+        """
         if not self._covered[0] <= at <= self._covered[1]:
             start, end = self._span_of(at)
             self._lags = sorted(self._read_lags(max(start, at - 2 * MAX_LAG), min(end, at + MAX_LAG)))
@@ -81,7 +94,10 @@ class SettledTimes:
 
 
 def _is_result(event: Event, at: float, version: object) -> bool:
-    """``version`` is the event's object as recorded at ``at``, or ``None`` if it was removed then."""
+    """Returns whether a recorded change to an object shows the effect of the Docker ``event`` for that object.
+
+    ``version`` is the object as recorded at time ``at``, or ``None`` if it was removed at that time.
+    """
     if not isinstance(version, Task):
         return event.at <= at <= event.at + (MAX_LAG if event.type == "task" else _OBJECT_LAG)
     if event.action in ENDED:

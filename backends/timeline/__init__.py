@@ -1,1 +1,1 @@
-"""Reconstructs a cluster's past as incidents, from what the cluster and its nodes still hold."""
+"""Builds a timeline of incidents, such as outages and crash loops, from a cluster's events, tasks and node logs."""

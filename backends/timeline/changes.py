@@ -1,4 +1,7 @@
-"""Folds the updates of a stack's services into one deploy, and adds what the revisions and the journal say."""
+"""Combines the updates of a stack's services into one deploy on the timeline.
+
+It also adds details from dnet-tui's stored stack revisions, and from its journal of the commands that it has run.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,9 @@ from backends.timeline.incident import Incident, IncidentKind, Observation
 from backends.timeline.past import TOLERANCE, Past, runs
 from backends.timeline.sources import StackRevision
 
-#: Seconds between the updates of one ``docker stack deploy``.
+#: Maximum seconds between the service updates of one ``docker stack deploy``.
 _ONE_DEPLOY = 5.0
-#: A revision is recorded after its last request, which may have waited this many seconds for dependencies.
+#: A stack revision is saved at the end of its deploy, which may have waited this many seconds for dependencies.
 _LONGEST_DEPLOY = 1800.0
 _NOT_APPLIED = (ChangeStatus.CANCELLED, ChangeStatus.DRY, ChangeStatus.REFUSED, ChangeStatus.CONFLICT)
 _REQUESTED = (IncidentKind.DEPLOY, IncidentKind.ROLLBACK, IncidentKind.NODE_DRAINED)
@@ -24,7 +27,10 @@ _MAX_SERVICES = 4
 
 
 def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
-    """``incidents`` are updates of single services. Those that failed stay separate."""
+    """Merges the service updates that belong to one stack deploy into a single incident.
+
+    Each of ``incidents`` is an update of one service. Failed updates and rollbacks stay separate.
+    """
     by_stack: dict[str, list[Incident]] = defaultdict(list)
     result: list[Incident] = []
     for incident in incidents:
@@ -106,7 +112,11 @@ def _revision_incident(past: Past, revision: StackRevision, created: float, upda
 
 
 def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
-    """Adds each command in the journal to the incidents that it caused. Any other becomes an incident itself."""
+    """Adds the commands from dnet-tui's journal (its log of the changes it has made) to the timeline.
+
+    A command that caused an incident, such as a deploy, is attached to it as evidence. Any other command becomes an
+    incident of its own.
+    """
     result = list(incidents)
     requested: dict[Key, list[int]] = defaultdict(list)
     for index, incident in enumerate(result):

@@ -1,4 +1,7 @@
-"""Folds failures into crash loops, OOM kills, failed health checks, full disks, single failures and stuck tasks."""
+"""Groups task and container failures into incidents, such as crash loops, OOM kills and full disks.
+
+It also reports failed health checks, isolated failures and tasks that are stuck in ``pending``.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,14 @@ from backends.timeline.past import Past, runs
 
 #: This many failures of one replica are a crash loop, unless more than ``_LOOP_PAUSE`` seconds pass between two.
 _LOOP_FAILURES, _LOOP_PAUSE = 3, 900.0
-#: Seconds within which like failures of a service are one incident.
+#: Seconds within which similar failures of a service count as one incident.
 _TOGETHER = 60.0
 _DISK_PAUSE, _SHORTEST_PAUSE = 1800.0, 20.0
 _WANTED = ("ready", "running")
 
 
 def split_loops(past: Past, failures: Iterable[Failure]) -> tuple[list[list[Failure]], list[Failure]]:
-    """Returns the crash loops, and the failures outside them."""
+    """Returns (crash loops, other failures). Each crash loop is a list of failures of one service or container."""
     by_subject: dict[tuple[Key, str], list[Failure]] = defaultdict(list)
     loops: list[list[Failure]] = []
     others: list[Failure] = []
@@ -42,7 +45,10 @@ def split_loops(past: Past, failures: Iterable[Failure]) -> tuple[list[list[Fail
 
 
 def _is_loop(past: Past, run: Sequence[Failure]) -> bool:
-    """Many replicas that fail once, as when their node stops, are not a loop."""
+    """Returns whether a series of failures is a crash loop, which requires the same replica to fail repeatedly.
+
+    Many replicas that each fail once, as when their node stops, are not a crash loop.
+    """
     per_slot = Counter[str]()
     for failure in run:
         per_slot[failure.slot] += failure.count
@@ -63,7 +69,10 @@ def evidence_of(failures: Iterable[Failure]) -> tuple[Observation, ...]:
 
 
 def reasons_of(failures: Sequence[Failure]) -> str:
-    """Returns why tasks failed, most frequent first. SIGKILL is left out beside OOM kills, which it may also be."""
+    """Summarizes why tasks failed, most frequent reason first.
+
+    If there are OOM kills, ``exit 137`` (SIGKILL) is omitted, because those exits are probably OOM kills too.
+    """
     detailed = {failure.reason for failure in failures if failure.oom_cause or failure.health_output}
     counts = Counter(failure.reason for failure in failures if failure.reason)
     has_oom = any(failure.oom for failure in failures)
@@ -77,7 +86,10 @@ def reasons_of(failures: Sequence[Failure]) -> str:
 
 
 def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
-    """Counts only the failures in the period. Returns ``None`` if it has none."""
+    """Returns the incident for a crash loop, counting only the failures within the timeline's period.
+
+    Returns ``None`` if all its failures are outside that period.
+    """
     run = [failure for failure in loop if past.is_in_period(failure.at)]
     if not run:
         return None
@@ -116,13 +128,19 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
 
 
 def _were_rejected(run: Sequence[Failure]) -> bool:
-    """A log line has no task state, so it counts if it has the error of a rejected task."""
+    """Returns whether all these failures are tasks in Swarm's ``rejected`` state, which never started.
+
+    A failure known only from dockerd's log has no task state. It counts if a rejected task has the same error message.
+    """
     errors = {failure.error for failure in run if failure.task is not None and failure.task.state == "rejected"}
     return all(failure.error in errors for failure in run)
 
 
 def _still_fails(past: Past, last: Failure) -> bool:
-    """A loop is over once its service is gone, stopped or changed, or Swarm has given up."""
+    """Returns whether a crash loop may still be going on, given its ``last`` failure.
+
+    It is over once the service or container has been removed, stopped or updated, or Swarm no longer restarts the task.
+    """
     if last.subject.kind is not Kind.SERVICE:
         container = past.snapshot.containers.get(last.subject.id)
         return container is not None and container.state in ("running", "restarting")
@@ -135,10 +153,12 @@ def _still_fails(past: Past, last: Failure) -> bool:
 
 
 def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incident]:
-    """Yields incidents for the failures that nothing else explains."""
+    """Yields incidents for isolated failures: those not already attributed to a crash loop, outage, deploy or full
+    disk.
+    """
     groups: dict[tuple[Key, str, IncidentKind], list[Failure]] = defaultdict(list)
     for failure in failures:
-        # A service that is gone without a trace of its name may have been one of dnet-tui's own.
+        # A removed service whose name is unknown may have been one of dnet-tui's temporary services.
         is_nameless = failure.subject.kind is Kind.SERVICE and failure.subject not in past.names
         if past.is_in_period(failure.at) and not failure.is_clean_exit and (failure.oom or not is_nameless):
             groups[failure.subject, failure.name, _kind(failure)].append(failure)
@@ -189,7 +209,10 @@ def _describe(kind: IncidentKind, name: str, run: Sequence[Failure]) -> tuple[st
 
 
 def pending_incidents(past: Past, explained: Container[str]) -> Iterator[Incident]:
-    """Yields the services with tasks that still wait for a node, except the tasks with the ``explained`` IDs."""
+    """Yields an incident for each service with tasks that are stuck in ``pending`` because no node can run them.
+
+    ``explained`` holds the IDs of tasks to skip, because another incident already covers them.
+    """
     waiting: dict[str, list[Task]] = defaultdict(list)
     for task in past.tasks.values():
         is_stuck = task.state == "pending" and task.desired_state == "running" and task.error
@@ -210,7 +233,7 @@ def pending_incidents(past: Past, explained: Container[str]) -> Iterator[Inciden
 
 
 def disk_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[tuple[Incident, list[Failure]]]:
-    """Yields each full disk, with the failures that it caused."""
+    """Yields an incident for each time that a node's disk was full, together with the failures that this caused."""
     signs: dict[str, list[tuple[float, Sequence[Observation], Failure | None]]] = defaultdict(list)
     for line in past.logged[Topic.NO_SPACE]:
         signs[line.node_id].append((line.at, [line.observation], None))
@@ -227,7 +250,7 @@ def disk_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[tuple[In
                 severity="err",
                 start=run[0][0],
                 end=run[-1][0],
-                title=f"a disk of {past.node_name(node_id)} was full",
+                title=f"a disk on {past.node_name(node_id)} was full",
                 effects=(f"{names} failed {times(sum(failure.count for failure in failed))}",) if failed else (),
                 lanes=tuple(dict.fromkeys((Key(Kind.NODE, node_id), *(failure.subject for failure in failed)))),
                 evidence=tuple(observation for _, evidence, _ in run for observation in evidence),

@@ -20,15 +20,17 @@ from backends.timeline.leaders import dispatcher_starts
 from backends.timeline.log_messages import Topic
 from backends.timeline.past import RECORDING, TOLERANCE, Past
 
-#: The name of a temporary copy of a service. Once that is removed, its events do not show its label.
+#: Matches the name of a temporary copy of a service made by dnet-tui. After its removal, only the name identifies it,
+#: because service events do not include labels.
 _COPY = re.compile(r".+-copy-[0-9a-f]{6}")
 #: Seconds within which two sources report the same step of an update.
 _SAME_STEP = 0.5
-#: Seconds around a leader's start in which it may rewrite services without changing them.
+#: Seconds around an election in which the new leader may touch a service's ``UpdatedAt`` without changing its spec.
 _TAKEOVER = 30.0
 _MAX_CHANGES = 4
 _ENDS = ("completed", "paused", "rollback_completed", "rollback_paused")
-#: The fields that the recording can compare. Each label begins as in ``describe_changes``, whose details replace it.
+#: Labels for the service fields that can be compared in a recording. Each starts with the same word as the more
+#: detailed text from ``describe_changes``, so that ``_add_changes`` can replace it with that text.
 _RECORDED_FIELDS = {
     **{name: name for name in ("env", "user", "workdir", "resources")},
     **{name: name[:-1] for name in ("labels", "networks", "mounts", "configs", "secrets", "constraints")},
@@ -40,11 +42,17 @@ _RECORDED_FIELDS = {
 class _UpdateStep(NamedTuple):
     at: float
     state: str
-    """A state of ``UpdateStatus``; ``created``, ``removed`` or ``changed``; or ``replaced`` for a task."""
+    """The service's ``UpdateStatus.State``, or ``created``, ``removed`` or ``changed``.
+
+    ``replaced`` means that one of its tasks was replaced by a task with a different spec.
+    """
     changes: tuple[str, ...]
     observation: Observation
     earliest: float | None = None
-    """Set if the changes are the sum of all updates since then, which were not recorded."""
+    """If the service changed while the recorder was not running, the time at which the recording stopped.
+
+    ``changes`` may then be the combined result of several updates.
+    """
 
 
 @dataclass(slots=True, kw_only=True)
@@ -146,7 +154,7 @@ def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
     listed = {task.id for task in past.sources.tasks}
     for slot in past.slots.values():
         for old, new in pairwise(slot):
-            # A task that only the recording has was not the one that the spec was compared with.
+            # If ``old`` is known only from the recording, ``task_changes`` compared ``new`` with a different task.
             changes = past.sources.task_changes.get(new.id) if old.id in listed else None
             if changes is None and old.image != new.image:
                 changes = (f"image {image_change(old.image, new.image)}",)
@@ -161,7 +169,7 @@ def _from_services(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
         past.swarm_time(node.updated) or 0.0 for node in past.snapshot.nodes.values() if node.state == "ready"
     ]
     takeovers += [min(node_updates)] if node_updates else []  # a new leader rewrites all nodes too
-    # The event of a real update names new replicas and images, even if nothing else.
+    # An update event reports a new replica count or image, though no other changes. Without them, neither changed.
     is_bare: dict[tuple[str, int], bool] = {}
     for event in past.events["service"]:
         is_plain = event.action == "update" and not any(name.endswith(".new") for name in event.attributes)
@@ -231,7 +239,10 @@ def _continues(update: PastUpdate, step: _UpdateStep) -> bool:
 
 
 def _add_changes(update: PastUpdate, changes: Sequence[str]) -> None:
-    """Prefers a source's details, such as ``env A added``, to another's ``env changed``."""
+    """Adds descriptions of changes to a service update, skipping fields that are already described.
+
+    A detailed description, such as ``env A added``, replaces a vague one, such as ``env changed``.
+    """
     vague = {
         change for change in update.changes if change.endswith(" changed") and change.split()[0] in _labels(changes)
     }
@@ -241,7 +252,11 @@ def _add_changes(update: PastUpdate, changes: Sequence[str]) -> None:
 
 
 def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateStep) -> None:
-    """A task with another spec belongs to the last update before it, unless that changed other things."""
+    """Attributes a task that was replaced with a different spec to the service update that caused this.
+
+    That is the last update before the replacement, unless it had finished and made different changes. In that case, a
+    new update is inserted into ``updates``.
+    """
     earlier = [update for update in updates if update.start <= step.at + _SAME_STEP]
     update = earlier[-1] if earlier else None
     if update is not None and update.state not in ("created", "removed"):
@@ -264,7 +279,10 @@ def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateSt
 
 
 def _add_unrecorded(updates: list[PastUpdate], service_id: str, step: _UpdateStep, earliest: float) -> None:
-    """Adds what differs after a gap in the recording, unless another source knows the updates that changed it."""
+    """Adds to ``updates`` the changes that were made to a service while the recorder was not running.
+
+    ``earliest`` is when the recording stopped. Changes that a known update already explains are skipped.
+    """
     earlier = [update for update in updates if update.start <= step.at + _SAME_STEP]
     known = _labels(change for update in earlier if update.start >= earliest for change in update.changes)
     if changes := [change for change in step.changes if not _labels([change]) & known]:
@@ -277,7 +295,10 @@ def _add_unrecorded(updates: list[PastUpdate], service_id: str, step: _UpdateSte
 
 
 def claim_failed_updates(updates: Iterable[PastUpdate], failures: Iterable[Failure]) -> list[Failure]:
-    """Gives each update that Swarm paused or rolled back the failures of its new tasks. Returns the other failures."""
+    """Attaches task failures to the paused or automatically rolled back service update that created those tasks.
+
+    Returns the remaining failures.
+    """
     failed: dict[str, list[PastUpdate]] = defaultdict(list)
     for update in updates:
         if update.state == "paused" or (update.is_rollback and not update.is_manual_rollback):

@@ -1,4 +1,7 @@
-"""Finds the periods in which a service had no running task. Where a time is unknown, the task counts as running."""
+"""Finds the periods in which a service had no running task.
+
+If a task's exact start or end is unknown, it is assumed to have been running, so downtimes are never overstated.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ class Downtime(NamedTuple):
     end: float
     """Infinite if the service is still down."""
     is_exact: bool
-    """False if it may have been longer."""
+    """False if the downtime may have been longer than ``start`` to ``end``."""
 
 
 class _Uptime(NamedTuple):
@@ -34,11 +37,14 @@ class _Uptime(NamedTuple):
     is_start_exact: bool
     is_end_exact: bool
     is_removed: bool
-    """True if it ended because its service was scaled down or removed, or if the tasks after it were removed."""
+    """True if the task ended because its service was scaled down or removed, so that no downtime follows.
+
+    Also true if the tasks that replaced it are missing from Swarm's task history.
+    """
 
 
 def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[PastUpdate]) -> dict[str, list[Downtime]]:
-    """Returns them by service ID, oldest first."""
+    """Returns the periods in which each service had no running task, by service ID and oldest first."""
     gone_by: dict[str, float] = {}
     for episode in episodes:
         known = [at for at in (episode.down and episode.down[0], episode.restarted) if at]
@@ -82,7 +88,7 @@ def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[Pa
 
 
 def _until_stopped(downtimes: Iterable[Downtime], stops: Sequence[float]) -> Iterator[Downtime]:
-    """Ends each downtime when its service is scaled to 0 or removed."""
+    """Cuts each downtime short at the first of ``stops``, the times when the service was scaled to 0 or removed."""
     for downtime in downtimes:
         yield downtime._replace(end=min([downtime.end, *(at for at in stops if at >= downtime.start)]))
 
@@ -99,10 +105,10 @@ def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:
 
 
 def _starts(past: Past) -> dict[str, float]:
-    """Returns when tasks began to run, as far as that is known.
+    """Returns the time at which each task started running, by task ID, where that is known.
 
-    The time in a running task's status is renewed by a request to stop it, and by a new leader. It is the start only if
-    something confirms it.
+    The timestamp in a running task's status is unreliable: Swarm resets it when it asks the task to stop, and when a
+    new leader is elected. It is used only if a container event, the recording or the task's creation time confirms it.
     """
     signs: dict[str, list[float]] = defaultdict(list)
     for event in past.events["container"]:
@@ -127,7 +133,11 @@ def _starts(past: Past) -> dict[str, float]:
 
 
 def _running(past: Past, task: Task, start: float | None, gone_by: float) -> _Uptime | None:
-    """``gone_by`` is a time by which the task's node had failed. The node reports the task's end only later."""
+    """Returns the period in which a task may have been running; ``None`` if it never started.
+
+    ``gone_by`` is a time by which the task's node is known to have failed. The period ends then at the latest, because
+    a failed node reports the end of its tasks only when it is back.
+    """
     if task.state in BEFORE_RUNNING or task.created is None:
         return None
     # When its node is removed, a task loses its status, with the container's ID.
@@ -141,7 +151,7 @@ def _running(past: Past, task: Task, start: float | None, gone_by: float) -> _Up
     end = past.ended(task) if task.is_over else math.inf
     is_end_exact = end <= gone_by and end == task.since and task.state != "orphaned" and not was_found_dead(task)
     is_removed = "remove" in (task.state, task.desired_state)
-    if task.slot and past.has_lost_successor(task):  # that one may have run until the next known task was created
+    if task.slot and past.has_lost_successor(task):  # its lost replacement may have run until the next known task
         is_removed |= task.state == "shutdown"
         end, is_end_exact = past.successors[task.id].created or end, False
     return _Uptime(start, min(end, gone_by), is_start_exact, is_end_exact, is_removed)

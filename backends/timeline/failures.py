@@ -1,4 +1,7 @@
-"""Collects the failures of tasks and containers. What several sources say about one failure becomes one record."""
+"""Collects the failures of tasks and containers from task history, Docker events, logs and ``docker inspect``.
+
+Reports of the same failure from several sources are merged into one ``Failure``.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +22,9 @@ from backends.timeline.log_messages import Topic
 from backends.timeline.past import RECORDING, TOLERANCE, Logged, Past
 
 _EXIT = re.compile(r"task: non-zero exit \((-?\d{1,10})\)")
-#: The error of a task that Swarm withdrew while it was starting.
+#: The error of a task that Swarm cancelled while it was starting.
 _CANCELLED = "context canceled"
-#: The error of a running task that Swarm took off its node.
+#: The error of a running task that Swarm evicted from its node.
 _EVICTED = "no longer meets constraints"
 _CONTAINER_ID = re.compile(r"[0-9a-f]{64}")
 #: The exit codes of a container that was stopped with SIGINT, SIGKILL or SIGTERM.
@@ -39,28 +42,39 @@ _SHORT_LIFE = 60.0
 class Failure:
     at: float
     subject: Key
-    """The service or standalone container; the node for one of its own processes."""
+    """The service or standalone container that failed; the node, if the OOM killer hit a process outside any container.
+    """
     name: str
     node_id: str
     task: Task | None = None
     slot: str = ""
-    """Empty if unknown."""
+    """Identifies the replica: a task's slot number, or its node ID in a global service. Empty if unknown."""
     exit_code: int | None = None
     error: str = ""
     exited: bool = True
-    """False if only a process in the container was killed, if it is unhealthy but running, or if it was evicted."""
+    """False if the container did not exit by itself.
+
+    That is the case if only a child process was killed, if it is unhealthy but running, or if Swarm evicted the task.
+    """
     is_expected: bool = False
-    """True for a task that ran to its end. It matters only if its node's engine has stopped it."""
+    """True if the task completed normally. It is reported only if a shutdown of its node or engine ended it."""
     oom: bool = False
     oom_cause: str = ""
     memory_limit: int = 0
-    """Of a container that was OOM-killed. Only the kernel's log tells whether it reached it."""
+    """The memory limit in bytes of an OOM-killed container. Only the kernel log shows whether the limit was the cause.
+    """
     unhealthy: bool = False
     health_output: str = ""
     count: int = 1
-    """Includes the failures before it whose log lines were left out."""
+    """The number of failures that this record represents.
+
+    It exceeds 1 if similar log lines before this one were skipped to keep the log output small.
+    """
     follows_uncounted: bool = False
-    """True if such failures are not counted, since it is unknown how many of them were in the period."""
+    """True if similar log lines before this one were skipped, and are not included in ``count``.
+
+    This happens if it is unknown how many of them fall within the timeline's period.
+    """
     restarts: int = 0
     """The restart count of a standalone container that the engine is still restarting."""
     evidence: list[Observation] = field(default_factory=list)
@@ -109,7 +123,7 @@ class _FailureCollector:
         self._containers: dict[str, tuple[str, dict[str, str]]] = {
             container.id: (container.name, container.labels) for container in past.snapshot.containers.values()
         }
-        """Name and labels by ID."""
+        """Each container's (name, labels), by container ID."""
         self._containers |= {event.id: (event.name, event.attributes) for event in past.events["container"]}
         self._details: dict[str, ContainerDetail] = {}
         for node in past.read.values():
@@ -122,9 +136,9 @@ class _FailureCollector:
             if event.action in ("kill", "stop") and event.attributes.get("signal") not in _RELOAD_SIGNALS:
                 self._signals[event.id].append(event.at)
         self._logged: dict[tuple[Key, str], list[tuple[Logged, Failure]]] = defaultdict(list)
-        """The failures in the engines' logs, by subject and node."""
+        """The failures found in dockerd's logs, with their log lines, by (service or container, node ID)."""
         self._kills_on: dict[tuple[str, int], list[Failure]] = defaultdict(list)
-        """The failures that may be OOM kills, by node and second."""
+        """The failures that may be OOM kills, by (node ID, Unix time in whole seconds)."""
 
     def add_tasks(self) -> None:
         past = self._past
@@ -169,7 +183,10 @@ class _FailureCollector:
             self._logged[failure.subject, line.node_id].append((line, failure))
 
     def count_thinned(self) -> None:
-        """Counts the failures whose log lines were left out, and that no other source has."""
+        """Raises ``Failure.count`` to include the failures whose log lines were skipped as repetitive.
+
+        Failures that are already known from another source, such as the task history, are not counted twice.
+        """
         known: dict[tuple[Key, str], list[float]] = defaultdict(list)
         for failure in sorted(self.failures, key=lambda failure: failure.at):
             known[failure.subject, failure.node_id].append(failure.at)
@@ -213,7 +230,11 @@ class _FailureCollector:
         return bisect_left(times, at - _STOP_DELAY) < bisect_right(times, at + TOLERANCE)
 
     def _was_shut_down(self, task_id: str, code: int) -> bool:
-        """The event that requested a task's end may have left the buffer already."""
+        """Returns whether a task's container exited because Swarm stopped it, judging by its desired state or exit
+        code.
+
+        This is needed because the engine keeps only 256 events, so the container's ``kill`` event may be gone.
+        """
         task = self._past.tasks.get(task_id)
         return bool(task_id) and (code in _STOPPED if task is None else task.desired_state != "running")
 
@@ -333,7 +354,10 @@ class _FailureCollector:
         return failure
 
     def _only_kill(self, node_id: str, at: float) -> Failure | None:
-        """Returns the one task that SIGKILL ended on a node just then, if its container's ID is no longer known."""
+        """Guesses which task an OOM kill hit, when the container ID in the kernel log is no longer known.
+
+        Returns the task failure with exit code 137 on that node at about time ``at``, if there is exactly one.
+        """
         candidates = [
             each for each in self._kills(node_id, at) if each.task is None and each.subject.kind is Kind.SERVICE
         ]

@@ -1,4 +1,4 @@
-"""The pure function that turns what was read into a timeline."""
+"""Builds the timeline of incidents from the events, tasks and logs that were read. Does no I/O."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from backends.timeline.sources import Sources
 #: Incidents that start within this many seconds of each other happened at the same time.
 _SAME_TIME = 30.0
 _MAX_CONCURRENT = _MAX_DOWNTIMES = 3
-#: An incident keeps its first and its last observations.
+#: An incident with much evidence keeps only this many items from the start and from the end.
 _FIRST_EVIDENCE, _LAST_EVIDENCE = 15, 25
 _MAX_TEXT, _MAX_EVIDENCE_TEXT = 300, 1000
 #: Seconds after a drain or a deploy within which its tasks stop.
 _STOPPING = 60.0
 _LONG_DOWNTIME = 60.0
-#: A recording from elsewhere may hold any time. Later ones cannot be formatted.
+#: The latest time that can be formatted. An untrusted recording may contain later ones.
 _LATEST = 3e10
 
 
@@ -44,7 +44,7 @@ def fold_timeline(sources: Sources) -> Timeline:
     episodes = find_episodes(past, [(each.start, math.inf if each.end is None else each.end) for each in leadership])
     updates = find_updates(past)
     disks = list(disk_incidents(past, failures))
-    # A rollback ends its tasks' failures, but they go on after a paused update.
+    # After a rollback, tasks stop failing. After a paused update they keep failing, so they may also form a crash loop.
     failures = claim_failed_updates([update for update in updates if update.is_rollback], failures)
     loops, others = split_loops(past, claim_failures(episodes, failures))
     paused = [update for update in updates if not update.is_rollback]
@@ -89,9 +89,10 @@ def _is_in_period(past: Past, incident: Incident) -> bool:
 def _with_downtimes(
     past: Past, incidents: Sequence[Incident], downtimes: Mapping[str, list[Downtime]]
 ) -> Iterator[Incident]:
-    """Names each downtime as an effect of the last incident of its service that had begun by then.
+    """Yields the incidents, with effects such as ``web was down for 48 s`` added.
 
-    A long one that began before the period and before any incident is an incident itself.
+    Each downtime is attributed to the last incident of that service that began before it. A long downtime that began
+    before the timeline's period, and has no such incident, becomes an incident of its own.
     """
     of_service: dict[str, list[Incident]] = defaultdict(list)
     for incident in incidents:
@@ -161,13 +162,17 @@ def _safe(text: str) -> str:
 
 
 def _safe_observation(seen: Observation) -> Observation:
-    """Redacting is slow, and a large cluster has many thousands of tasks with the same few errors."""
+    """Redacts secrets from a piece of evidence, and truncates its text.
+
+    Text from the task history is not redacted again: ``Past.task_observation`` has done so with a cache, because
+    redacting is slow and thousands of tasks may have the same error.
+    """
     text = seen.text if seen.source == TASK_HISTORY else redacted_text(seen.text)
     return replace(seen, text=_shortened(text, _MAX_EVIDENCE_TEXT))
 
 
 def _presentable(incident: Incident) -> Incident:
-    """Orders, limits and redacts an incident's texts."""
+    """Prepares an incident for display: sorts and limits its evidence, and redacts and truncates its texts."""
     evidence = sorted(
         (seen for seen in dict.fromkeys(incident.evidence) if 0 <= seen.at <= _LATEST), key=lambda seen: seen.at
     )
@@ -186,7 +191,10 @@ def _presentable(incident: Incident) -> Incident:
 
 
 def _with_concurrent(incidents: Sequence[Incident]) -> Iterator[Incident]:
-    """Gives each problem without a complete explanation the incidents that began at about the same time."""
+    """Yields the incidents, with ``concurrent`` set to the titles of others that began at about the same time.
+
+    Routine changes, and incidents whose start time is uncertain, are yielded unchanged.
+    """
     starts = [incident.start for incident in incidents]
     for index, incident in enumerate(incidents):
         if incident.severity == "chg" or incident.started_earlier:

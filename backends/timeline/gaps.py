@@ -1,4 +1,4 @@
-"""Finds the periods that a source no longer covers."""
+"""Finds the periods for which the timeline's data is incomplete, for example because a log was rotated."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _GROUPS = "Add your user to the group adm or systemd-journal there, or set ssh_s
 
 
 def events_start(past: Past, node_id: str) -> tuple[float, str]:
-    """Returns the time from which an engine's buffer is complete, and why it has no earlier events."""
+    """Returns the time since which a node's engine still has all its events, and why earlier ones are missing."""
     node = past.read[node_id]
     if node.unread is not None:
         return math.inf, node.unread.reason
@@ -38,7 +38,10 @@ def events_start(past: Past, node_id: str) -> tuple[float, str]:
 
 
 def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -> float:
-    """Returns the time from which all failures of a service or container are known, for those around ``at``."""
+    """Returns the time since which no failure of a service or container (``subject``) can have been missed.
+
+    ``at`` is the time of one of its failures. It selects the relevant period of the recording, if there is one.
+    """
     recorded = past.recorded_from(at)
     if not past.sources.live:
         return min(recorded, at)
@@ -51,7 +54,10 @@ def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -
 
 
 def find_gaps(past: Past) -> Iterator[HistoryGap]:
-    """Yields the gaps within the period. What the recording covers is no gap."""
+    """Yields the parts of the timeline's period for which a source, such as events or logs, has no data.
+
+    A part is omitted if dnet-tui's recording has the missing data.
+    """
     sources = past.sources
     loaded_from = {EVENTS: sources.recorded.events_from, TASK_HISTORY: sources.recorded.versions_from}
     recorded_nodes = _recorded_nodes(past)
@@ -68,7 +74,10 @@ def find_gaps(past: Past) -> Iterator[HistoryGap]:
 
 
 def _recorded_nodes(past: Past) -> set[str]:
-    """Returns the nodes whose own events are in the recording. Those of their tasks come from the manager."""
+    """Returns the IDs of the nodes whose engine events are in the recording.
+
+    Task events do not count, because they are derived from the manager's data even if the node was never reached.
+    """
     events = (event for event in past.sources.recorded.events if event.source is EventSource.ENGINE)
     return {past.snapshot.node_id, *(event.node_id for event in events)}
 
@@ -79,7 +88,7 @@ def _created(past: Past, lane: Key | None) -> float:
 
 
 def _parts(start: float, end: float, spans: Sequence[tuple[float, float]]) -> Iterator[tuple[float, float, bool]]:
-    """Splits a period into the parts outside and inside ``spans``."""
+    """Splits ``start``..``end`` into (start, end, whether it lies within one of the periods in ``spans``) pieces."""
     for span_start, span_end in spans:
         if span_end > start and span_start < end:
             yield start, max(start, span_start), False
@@ -89,7 +98,10 @@ def _parts(start: float, end: float, spans: Sequence[tuple[float, float]]) -> It
 
 
 def _split(gap: HistoryGap, others_start: float) -> Iterator[HistoryGap]:
-    """Marks the part of a gap before any other source starts as total."""
+    """Splits a gap in one data source at ``others_start``, the time from which other sources have data.
+
+    The earlier part is marked ``total``, because nothing at all is known about it.
+    """
     yield replace(gap, end=min(gap.end, others_start), total=True)
     yield replace(gap, start=max(gap.start, others_start))
 
@@ -109,7 +121,7 @@ def _all_gaps(past: Past) -> Iterator[HistoryGap]:
         yield replace(whole, source="logs", reason="a recording has no engine or kernel logs", total=False)
         live = {node_id for node_id, link in past.snapshot.links.items() if link.state is LinkState.LIVE}
         for node_id in sorted(past.snapshot.nodes.keys() - live - _recorded_nodes(past)):
-            reason = "the recorder did not reach it, and has only its tasks"
+            reason = "the recorder could not connect to this node, so only its task states were recorded"
             yield replace(whole, lane=Key(Kind.NODE, node_id), source="engine", reason=reason, total=False)
         return
     managers = [id for id in past.read if id in past.nodes and past.nodes[id].role == "manager"]
@@ -153,7 +165,7 @@ def _node_gaps(past: Past, lane: Key, node: NodeSources, swarm_start: float) -> 
 
 def _log_problem(log: HostLog) -> tuple[str, str]:
     if log.origin == "denied":
-        return "your user may not read it", _GROUPS
+        return "your user has no permission to read it", _GROUPS
     if log.origin == "none":
         return "it is neither in the systemd journal nor in /var/log", ""
     if log.level:

@@ -5,12 +5,12 @@ Each line of the output starts with a keyword::
     dnet-tui-logs 1
     boot 1767130000                 the last boot, in seconds since the epoch
     host worker-1 +0100             the host name and the time zone
-    option log-level=warn           a setting of the engine that decides its log level
+    option log-level=warn           a dockerd setting that affects its log level
     log engine journal              starts a log, ``engine`` or ``kernel``; from ``journal``, ``file``, ``denied``
                                     or ``none``
     first 1767000000.000000 ...     the log's oldest line
     complete                        absent if the oldest of the following lines were dropped
-    line 1 1767130010.500000 ...    a matching line, after the number of similar lines that it stands for
+    line 1 1767130010.500000 ...    the number of similar lines that this one represents, then the line
     end
 """
 
@@ -29,9 +29,9 @@ from backends.wire import rfc3339
 
 MARKER = "dnet-tui-logs 1"
 
-#: After 20 similar lines, keeps only the first and the last of about every ten minutes, or of every minute if the
-#: period is ``recent``. Shortens long lines between words and fields: a secret that is cut off from its name would not
-#: be redacted.
+#: An awk program that drops repetitive log lines. After 20 similar lines, it keeps only the first and last per ten
+#: minutes or so, or per minute if the period is ``recent``. It shortens long lines only between words and fields,
+#: because a secret that is separated from its name would not be redacted.
 _THIN = """
 function flush(k) { for (k in held) print "line", skipped[k], held[k]; split("", held); split("", skipped) }
 BEGIN { print "complete" }
@@ -121,11 +121,11 @@ class HostLine(Value, frozen=True, kw_only=True):
     at: float
     text: str
     count: int = 1
-    """The number of similar lines that it stands for: itself, and those that were left out before it."""
+    """The number of log lines that this one represents: itself, plus the similar lines skipped before it."""
 
 
 class HostLog(Value, frozen=True, kw_only=True):
-    """The matching lines of one log. Times are by the node's clock."""
+    """The lines of a node's dockerd or kernel log that matter for the timeline. Times are by the node's clock."""
 
     origin: str = "none"
     """``journal`` or ``file``; ``denied`` or ``none`` if the log was not read."""
@@ -133,7 +133,7 @@ class HostLog(Value, frozen=True, kw_only=True):
     """The time from which ``lines`` is complete; ``None`` if unknown."""
     truncated: bool = False
     level: str = ""
-    """The engine's present log level, if it is above ``info``."""
+    """dockerd's current log level if it hides ``info`` messages, such as ``warn``; otherwise empty."""
     lines: tuple[HostLine, ...] = ()
 
 
@@ -144,7 +144,10 @@ class HostReport(Value, frozen=True, kw_only=True):
 
 
 def log_command(since: float, until: float, now: float, *, sudo: bool, root: str = "") -> str:
-    """Returns the command for a period, by the node's clock. It uses ``sudo`` only for what the user cannot read."""
+    """Returns the shell command that prints a node's boot time, and its dockerd and kernel logs for a period.
+
+    The times are by the node's clock. If ``sudo`` is true, sudo is used only for logs that the user cannot read.
+    """
     script, thin = (" ".join(text.split()) for text in (_SCRIPT, _THIN))
     period = max(0, int(since)), int(until) + 1, int(max(0, now - since) / 60) + 2
     options = "sudo -n" if sudo else "", root, ENGINE_FILTER, KERNEL_FILTER, thin, _LEVEL_OPTIONS
@@ -152,7 +155,7 @@ def log_command(since: float, until: float, now: float, *, sudo: bool, root: str
 
 
 def parse_report(output: bytes, now: float) -> HostReport:
-    """Parses the command's output. Raises ``BadResponse`` if it did not run to its end."""
+    """Parses the output of ``log_command``. Raises ``BadResponse`` if the output is incomplete."""
     rows = output.decode(errors="replace").split("\n")
     if MARKER not in rows or "end" not in rows:
         raise BadResponse("The command that reads the logs did not finish.")
@@ -213,7 +216,10 @@ def _short(host: str) -> str:
 
 
 def _split(line: str, now: datetime) -> tuple[float | None, str]:
-    """Returns a line's time, and the rest of it. A line that the engine wrote itself stays whole."""
+    """Splits a log line into (timestamp, rest of the line). The timestamp is ``None`` if it cannot be parsed.
+
+    A line in dockerd's own format (``time="…" level=…``, or JSON) is returned whole.
+    """
     if own := _OWN_STAMP.match(line):
         return rfc3339.parse(own[1] or own[2]), line
     stamp = _STAMP.match(line)

@@ -1,4 +1,7 @@
-"""A timeline and its parts. Times are seconds since the epoch by this machine's clock, and all text is untrusted."""
+"""Data types of the incident timeline.
+
+Times are Unix times by this machine's clock. All text comes from the cluster and is untrusted.
+"""
 
 from __future__ import annotations
 
@@ -9,13 +12,13 @@ from backends.state.severity import Severity
 
 
 class IncidentKind(StrEnum):
-    """The values appear in the JSON output."""
+    """The type of an incident on the timeline. The values appear in the JSON output."""
 
     NODE_LOST = "node-lost"
     NODE_REBOOTED = "node-rebooted"
     NODE_DRAINED = "node-drained"
     TASKS_MOVED = "tasks-moved"
-    """Swarm took tasks off a node, but nothing says whether it was drained, lost, or no longer met a constraint."""
+    """Swarm moved all tasks off a node, and it is unknown whether a drain, an outage or a constraint caused it."""
     ENGINE_RESTARTED = "engine-restarted"
     LEADER_CHANGED = "leader-changed"
     QUORUM_LOST = "quorum-lost"
@@ -26,12 +29,12 @@ class IncidentKind(StrEnum):
     TASK_FAILED = "task-failed"
     TASK_PENDING = "task-pending"
     SERVICE_DOWN = "service-down"
-    """A service had no running task, since before the period."""
+    """A service had no running task, and the outage began before the timeline's period."""
     CONTAINER_FAILED = "container-failed"
     DEPLOY = "deploy"
     ROLLBACK = "rollback"
     CHANGE = "change"
-    """Another change from dnet-tui's journal."""
+    """A command that was run through dnet-tui, and is not part of a deploy, rollback or drain."""
 
 
 class Observation(Value, frozen=True, kw_only=True):
@@ -39,17 +42,17 @@ class Observation(Value, frozen=True, kw_only=True):
 
     at: float
     source: str
-    """Where it was read, such as ``task history`` or ``kernel log``."""
+    """Where the evidence comes from, such as ``task history`` or ``kernel log``."""
     node: str = ""
-    """Name of the node that it was read on or is about."""
+    """Name of the node that the evidence comes from or refers to."""
     text: str
 
 
 class Incident(Value, frozen=True, kw_only=True):
-    """Related observations, with their cause and effects."""
+    """One entry on the timeline, such as a node reboot or a crash loop, with its cause, effects and evidence."""
 
     id: str
-    """Stays the same when a later reading adds evidence."""
+    """Identifies the incident. It stays the same when the timeline is refreshed with more evidence."""
     kind: IncidentKind
     severity: Severity
     start: float
@@ -60,16 +63,16 @@ class Incident(Value, frozen=True, kw_only=True):
     title: str
     """What happened: ``worker-2 rebooted``."""
     cause: str = ""
-    """Set only if ``evidence`` proves it."""
+    """Why the incident happened; empty unless ``evidence`` proves a cause."""
     effects: tuple[str, ...] = ()
-    """Such as ``7 tasks moved`` and ``shop_db was down for 48 s``."""
+    """The incident's consequences, such as ``7 tasks moved`` and ``shop_db was down for 48 s``."""
     concurrent: tuple[str, ...] = ()
-    """Titles of what happened at the same time, without evidence of a connection."""
+    """Titles of other incidents that began at about the same time. They may be unrelated."""
     count: int = 1
     is_creation: bool = False
-    """True if a service was created, and nothing else."""
+    """True if the incident is just the creation of a service."""
     lanes: tuple[Key, ...] = ()
-    """The subject first, then the other nodes and services that were affected."""
+    """The nodes, services and containers on whose timeline rows the incident is shown, the main one first."""
     evidence: tuple[Observation, ...] = ()
 
     @property
@@ -78,22 +81,22 @@ class Incident(Value, frozen=True, kw_only=True):
 
 
 class HistoryGap(Value, frozen=True, kw_only=True):
-    """A period that one source does not cover."""
+    """A period for which one of the timeline's data sources, such as the kernel log, has no data."""
 
     start: float
     end: float
     lane: Key | None = None
-    """``None`` if it concerns the whole cluster."""
+    """The node or service whose data is missing; ``None`` for the whole cluster."""
     source: str
     reason: str
     hint: str = ""
-    """How to avoid such a gap."""
+    """Advice for the user on how to avoid missing this data in future."""
     total: bool = False
-    """True if no other source covers the lane in this period either."""
+    """True if no other source has data on this node or service for the period either."""
 
 
 class Lane(Value, frozen=True, kw_only=True):
-    """A node, service or standalone container, which may no longer exist."""
+    """One row of the timeline: a node, service or standalone container, which may no longer exist."""
 
     key: Key
     name: str
@@ -103,7 +106,7 @@ class Lane(Value, frozen=True, kw_only=True):
 
 
 class Timeline(Value, frozen=True, kw_only=True):
-    """What happened between ``since`` and ``until``."""
+    """The incidents in a cluster between ``since`` and ``until``, and the periods for which data is missing."""
 
     since: float
     until: float
@@ -112,6 +115,6 @@ class Timeline(Value, frozen=True, kw_only=True):
     """Oldest first."""
     gaps: tuple[HistoryGap, ...] = ()
     recorded: tuple[tuple[float, float], ...] = ()
-    """The periods that can be replayed."""
+    """The (start, end) of each period that ``dnet-tui record`` has recorded, and that can therefore be replayed."""
     pending: tuple[str, ...] = ()
-    """Names of the nodes that are still being read."""
+    """Names of the nodes whose events and logs are still being fetched."""

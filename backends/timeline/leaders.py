@@ -1,4 +1,4 @@
-"""Finds leader changes and losses of the quorum."""
+"""Finds the times at which the swarm's leader changed or the managers lost quorum."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ class LeaderChange(NamedTuple):
     at: float
     new: str
     old: str
-    """Node IDs; empty if unknown."""
+    """Node ID of the previous leader. Like ``new``, it is empty if unknown."""
     loss: Observation | None
-    """The last report by another manager that it had lost the old leader."""
+    """The last Raft ``lost leader`` message that another manager logged before the election."""
     evidence: tuple[Observation, ...]
 
 
@@ -48,12 +48,19 @@ def _managers(past: Past, at: float) -> list[str]:
 
 
 def _is_only_manager(past: Past, at: float) -> bool:
-    """Without a quorum, the nodes cannot be listed. But the only manager never loses a leader."""
+    """Returns whether the swarm had only one manager at time ``at``.
+
+    Without quorum, the nodes cannot be listed. A ``lost leader`` log message then proves that there were several
+    managers, since a single manager never logs one.
+    """
     return len(_managers(past, at)) < 2 and (bool(past.nodes) or not past.logged[Topic.LEADER_LOST])
 
 
 def dispatcher_starts(past: Past) -> list[Observation]:
-    """Returns the times at which a leader took office. It marks all nodes as unknown until they register again."""
+    """Returns one Docker event for each time that a new swarm leader took over.
+
+    A new leader sets the state of all nodes to ``unknown`` until they register again, which shows in the node events.
+    """
     events = [event for event in past.events["node"] if event.attributes.get("state.new") == "unknown"]
     marks = runs(events, lambda event: event.at, _SAME_ELECTION)
     workers = {node.id for node in past.nodes.values() if node.role != "manager"}
@@ -61,7 +68,11 @@ def dispatcher_starts(past: Past) -> list[Observation]:
 
 
 def _logged_elections(past: Past) -> Iterator[_Sign]:
-    """A manager that joins or restarts also logs an election, although the leader has long been in office."""
+    """Yields (time, new leader's node ID, old leader's node ID, log line) for each election in the managers' logs.
+
+    A manager that joins or restarts also logs ``elected leader`` when it learns of the existing leader. Such lines are
+    skipped.
+    """
     lines = sorted((*past.logged[Topic.ELECTED], *past.logged[Topic.LEADER_LOST]), key=lambda line: line.at)
     node_ids = {line.fields["member"]: line.node_id for line in lines}
     lost: dict[str, str] = {}
@@ -94,14 +105,18 @@ def leader_changes(past: Past) -> Iterator[LeaderChange]:
         old, leader = next((sign[2] for sign in run if sign[2]), leader), new
         if (new and new == old) or (not old and _is_only_manager(past, at)):
             continue
-        if new and (old, new) == last_change:  # a manager that was cut off has learnt of it
+        if new and (old, new) == last_change:  # the same election, logged late by a manager that was cut off
             continue
         last_change = old, new
         yield LeaderChange(at, new, old, _last_loss(past, old, at), tuple(sign[3] for sign in run))
 
 
 def _last_loss(past: Past, leader: str, elected: float) -> Observation | None:
-    """Returns the last line in which another manager lost ``leader``, if no other election has followed it."""
+    """Returns the Raft ``lost leader`` log line that led to the election at time ``elected``; ``None`` if there is
+    none.
+
+    Lines logged by the old leader itself, the node ``leader``, are ignored.
+    """
     losses = past.logged[Topic.LEADER_LOST]
     loss = next((line for line in reversed(losses) if line.at <= elected and line.node_id != leader), None)
     election = None if loss is None else _next_election(past, loss)
@@ -116,21 +131,25 @@ def _change_incident(past: Past, change: LeaderChange) -> Incident:
         severity="warn",
         start=change.at,
         end=change.at,
-        title=f"{title}, after {past.node_name(change.old)}" if change.old else title,
+        title=f"{title}, replacing {past.node_name(change.old)}" if change.old else title,
         lanes=tuple(Key(Kind.NODE, id) for id in filter(None, (change.new, change.old))),
         evidence=change.evidence,
     )
 
 
 def _next_election(past: Past, loss: Logged) -> Logged | None:
-    """Returns the election that ended a loss of the leader. A leader that was cut off may notice it afterwards."""
+    """Returns the log line of the election that corresponds to the Raft ``lost leader`` line ``loss``.
+
+    That is the first election that has a later time or a higher Raft term. It can precede ``loss``, because a leader
+    that is cut off from the other managers may notice only after they have replaced it.
+    """
     term = int(loss.fields["term"])
     elections = past.logged[Topic.ELECTED]
     return next((line for line in elections if line.at >= loss.at or int(line.fields["term"]) > term), None)
 
 
 def _isolations(past: Past) -> Iterator[Incident]:
-    """Yields the periods in which one manager had no leader, although the others had."""
+    """Yields an incident for each period in which one manager was cut off, while the others still had a leader."""
     for loss in past.logged[Topic.LEADER_LOST]:
         rejoin = next((line for line in past.logged_on(Topic.ELECTED, loss.node_id) if line.at >= loss.at), None)
         election = _next_election(past, loss)
@@ -144,20 +163,20 @@ def _isolations(past: Past) -> Iterator[Incident]:
                 start=loss.at,
                 end=rejoin.at,
                 title=f"{past.node_name(loss.node_id)} had no leader for at least {seconds_text(rejoin.at - loss.at)}",
-                cause="it did not reach the other managers",
+                cause="it could not reach the other managers",
                 lanes=(Key(Kind.NODE, loss.node_id),),
                 evidence=(loss.observation, election.observation, rejoin.observation),
             )
 
 
 def _no_leader_error(past: Past) -> str:
-    """Returns the connected engine's error if it has no leader now."""
+    """Returns the swarm error from ``docker info`` if it says that there is currently no leader; otherwise empty."""
     error = past.snapshot.engine.swarm.error if past.snapshot.engine is not None and past.sources.live else ""
     return error if plain_error(error) == NO_LEADER else ""
 
 
 def _recorded_losses(past: Past) -> Iterator[Incident]:
-    """Yields the long periods without a leader of which only the recording knows."""
+    """Yields an incident for each long period without a swarm leader that is in the recording but not in any log."""
     losses, spans = past.logged[Topic.LEADER_LOST], past.sources.recorded.spans
     for start, end, node_id in past.sources.recorded.leaderless:
         is_logged = any(start - _ELECTION <= loss.at <= end for loss in losses)
@@ -191,7 +210,7 @@ def _quorum_losses(past: Past) -> Iterator[Incident]:
     for end, lines in periods.items():
         first = min(lines, key=lambda line: line.at)
         managers = _managers(past, first.at)
-        # One manager's log cannot tell a lost quorum from that manager's being cut off from the others.
+        # One manager's log does not show whether the swarm lost quorum, or only that manager was cut off.
         is_proven = 2 * sum(past.log_start(id) <= first.at for id in managers) > len(managers) > 0
         subject = "the swarm" if is_proven else past.node_name(first.node_id)
         title = (
@@ -206,7 +225,7 @@ def _quorum_losses(past: Past) -> Iterator[Incident]:
             start=first.at,
             end=None if end == math.inf else end,
             title=title,
-            cause="quorum lost" if is_proven else "it did not reach a majority of the managers",
+            cause="quorum lost" if is_proven else "it could not reach a majority of the managers",
             lanes=tuple(dict.fromkeys(Key(Kind.NODE, id) for id in (first.node_id, *managers))),
             evidence=tuple(line.observation for line in lines),
         )
@@ -221,7 +240,7 @@ def _quorum_losses(past: Past) -> Iterator[Incident]:
                 start=at,
                 started_earlier=True,
                 title=f"{name} has no leader",
-                cause="it does not reach a majority of the managers",
+                cause="it cannot reach a majority of the managers",
                 lanes=(Key(Kind.NODE, node_id),),
                 evidence=(Observation(at=at, source="engine", node=name, text=error),),
             )

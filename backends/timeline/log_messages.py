@@ -1,6 +1,6 @@
-"""Recognizes messages in the logs of the engine and the kernel.
+"""Recognizes the messages in dockerd's and the kernel's logs that matter for the timeline.
 
-The wording is that of moby (``daemon/command``, ``daemon/monitor.go``), SwarmKit (``agent``,
+The patterns match the messages of moby (``daemon/command``, ``daemon/monitor.go``), SwarmKit (``agent``,
 ``manager/dispatcher``), etcd's raft and Linux (``mm/oom_kill.c``).
 """
 
@@ -31,7 +31,7 @@ class Topic(Enum):
 class LogMessage(Value, frozen=True, kw_only=True):
     topic: Topic
     fields: dict[str, str]
-    """The line's own fields, such as ``task.id``, and the named parts of its message."""
+    """The log line's key-value fields, such as ``task.id``, plus the named groups of the pattern that matched it."""
 
 
 #: Extended regular expressions for grep and awk, without backslashes. They select a superset of what is recognized.
@@ -42,7 +42,7 @@ ENGINE_FILTER = (
 )
 KERNEL_FILTER = "Linux version [0-9]|oom-kill:constraint=|Killed process [0-9]"
 
-#: Raft has its own IDs for the managers. ``member`` is that of the one that logs.
+#: Raft has its own IDs for the managers. ``member`` is the Raft ID of the manager that wrote the line.
 _RAFT, _TERM = r"raft\.node: (?P<member>\w+) ", r" at term (?P<term>[0-9]{1,18})$"
 _ENGINE_MESSAGES = tuple(
     (topic, re.compile(pattern))
@@ -83,7 +83,11 @@ def is_disk_full(error: str) -> bool:
 
 
 def engine_message(line: str) -> LogMessage | None:
-    """Recognizes a line of dockerd, in its text or JSON format. Text inside another field never counts as a message."""
+    """Parses and classifies a line of dockerd's log, in text or JSON format. Returns ``None`` if it is of no interest.
+
+    The patterns are matched only against the ``msg`` field, so text in another field cannot be mistaken for a message.
+    Only "no space left on device" is recognized anywhere in the line.
+    """
     fields: dict[str, str] = {}
     for name, quoted, bare in (_JSON_FIELD if line.startswith("{") else _TEXT_FIELD).findall(line):
         fields.setdefault(name, re.sub(r'\\(["\\])', r"\1", quoted) or bare)

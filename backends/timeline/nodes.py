@@ -1,4 +1,4 @@
-"""Finds what happened to nodes: outages, reboots, engine restarts and drains, with the tasks that they moved."""
+"""Finds node outages, reboots, engine restarts and drains, and the tasks that Swarm moved as a result."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from backends.timeline.past import RECORDING, TASK_HISTORY, TOLERANCE, Past, run
 
 #: Seconds that Swarm may take to notice that a node is gone, and that a node may take to report after its return.
 _NOTICE, _RETURN = 30.0, 30.0
-#: Seconds from a boot to the engine's start, and from its shutdown to a start that belongs to the same restart.
+#: Maximum seconds from a boot or an engine shutdown to an engine start that counts as part of the same restart.
 _BOOT = 300.0
 #: Seconds within which the times of a boot or an engine start from two sources describe the same one.
 _SAME_BOOT, _SAME_START = 60.0, 120.0
@@ -62,7 +62,11 @@ class Episode:
 
 
 def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list[Episode]:
-    """``leaderless`` has the periods in which heartbeats failed because of the managers."""
+    """Returns the outages, reboots, engine restarts and drains of all nodes.
+
+    ``leaderless`` lists the periods in which the swarm had no leader or was electing one. Heartbeats that failed in
+    those periods are not blamed on the node.
+    """
     changes = _changes(past)
     by_node = {}
     for node_id in dict.fromkeys((*past.sources.nodes, *past.nodes, *changes)):
@@ -82,7 +86,7 @@ def find_episodes(past: Past, leaderless: Sequence[tuple[float, float]]) -> list
         for episode in of_node:
             _add_detection_delay(past, episode)
     for election in leader_changes(past):
-        # Without its log, the old leader is known only as a manager that was absent at the election.
+        # If no log names the old leader, it can be any manager that was down during the election.
         others = (id for id, node in past.nodes.items() if node.role == "manager" and id != election.new)
         for node_id in [election.old] if election.old else others:
             _add_lost_leadership(past, election, node_id, by_node.get(node_id, ()), changes.get(node_id, ()))
@@ -93,7 +97,7 @@ _Change = tuple[float, str, Observation]
 
 
 def _changes(past: Past) -> dict[str, list[_Change]]:
-    """Returns each node's new states and availabilities, oldest first."""
+    """Returns each node's changes of state or availability as (time, new value, evidence), oldest first."""
     changes: dict[str, list[_Change]] = defaultdict(list)
     for event in past.events["node"]:
         values = [event.attributes.get(name) for name in ("state.new", "availability.new")]
@@ -142,7 +146,10 @@ def _from_states(past: Past, node_id: str, changes: Sequence[_Change]) -> list[E
 
 
 def _evicted(past: Past, node_id: str) -> Iterator[tuple[float, Task]]:
-    """Yields the tasks that Swarm replaced although they had neither ended nor were outdated, with that time."""
+    """Yields (time of replacement, task) for the tasks on a node that Swarm replaced without a failure or spec change.
+
+    This usually means that the node was drained or went down.
+    """
     for task in past.tasks_on.get(node_id, ()):
         new = past.successors.get(task.id)
         if new is None or new.created is None or not task.slot or past.sources.task_changes.get(new.id):
@@ -153,15 +160,21 @@ def _evicted(past: Past, node_id: str) -> Iterator[tuple[float, Task]]:
 
 
 def was_found_dead(task: Task) -> bool:
-    """Returns whether a task ended the way that those do whose engine was stopped or killed."""
+    """Returns whether a task failed because a restarted engine found its container dead or missing.
+
+    The signs are exit code 255 or a ``No such container`` error.
+    """
     return task.state == "failed" and (task.exit_code == _FOUND_DEAD or task.error.startswith("No such container"))
 
 
 def _add_evictions(past: Past, node_id: str, episodes: list[Episode]) -> None:
-    """Assigns moved tasks to episodes, and adds the episodes of which nothing else is left."""
+    """Attaches the tasks that Swarm moved off a node to the outage or drain in ``episodes`` that caused the move.
+
+    If none matches, for example because the node's events have expired, one is inferred from the tasks and appended.
+    """
     for run in runs(_evicted(past, node_id), lambda eviction: eviction[0], 0.5):
         at, tasks = run[0][0], [task for _, task in run]
-        # Otherwise they may have failed by themselves, and a restart has only renewed the time in their status.
+        # If not certain, the tasks may have failed on their own, and an engine restart only reset their timestamps.
         is_certain = any(task.state not in ("failed", "complete") or was_found_dead(task) for task in tasks)
         during = (each for each in episodes if each.includes(at, _NOTICE if each.down and is_certain else TOLERANCE))
         episode = min(during, key=lambda each: abs(each.start - at), default=None)
@@ -181,7 +194,10 @@ def _add_evictions(past: Past, node_id: str, episodes: list[Episode]) -> None:
 
 
 def _inferred(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> Episode | None:
-    """Decides why Swarm moved tasks whose spec did not change, when no event says so."""
+    """Infers from the task history whether an outage or a drain made Swarm move ``tasks`` off a node at time ``at``.
+
+    Used when no event gives the reason. Returns ``None`` if the node does not seem to be the cause.
+    """
     if not _is_whole_node(past, node_id, at, tasks):
         return None
     episode = Episode(kind=IncidentKind.TASKS_MOVED, node_id=node_id, start=at, end=at)
@@ -214,7 +230,7 @@ def _inferred(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> Epi
 
 
 def _has_all_events(past: Past, at: float) -> bool:
-    """Returns whether a change of a node's state at that time would be known."""
+    """Returns whether the node events at time ``at`` are still available, from a manager or from the recording."""
     managers = (id for id in past.read if id in past.nodes and past.nodes[id].role == "manager")
     is_recorded = any(start <= at <= end for start, end in past.sources.recorded.spans)
     return is_recorded or any(events_start(past, id)[0] < at - TOLERANCE for id in managers)
@@ -226,7 +242,7 @@ def _returns(past: Past, node_id: str) -> list[Observation]:
 
 
 def _add_returns(past: Past, node_id: str, episodes: list[Episode]) -> None:
-    """Adds the outages of which only the end is known."""
+    """Adds an outage to ``episodes`` for each event that shows the node coming back up, if its start is unknown."""
     for seen in _returns(past, node_id):
         if not any(each.kind is IncidentKind.NODE_LOST and each.includes(seen.at) for each in episodes):
             episode = Episode(kind=IncidentKind.NODE_LOST, node_id=node_id, start=seen.at, end=seen.at, evidence=[seen])
@@ -235,7 +251,10 @@ def _add_returns(past: Past, node_id: str, episodes: list[Episode]) -> None:
 
 
 def _is_whole_node(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> bool:
-    """Returns whether all tasks left a node. A change of a service's ports also replaces tasks with like ones."""
+    """Returns whether the replacement of ``tasks`` at time ``at`` was part of moving all tasks off the node.
+
+    This rules out a service update: changing a service's ports also replaces its tasks without changing their spec.
+    """
     moved = {task.id for task in tasks}
     for task in past.tasks_on[node_id]:
         service, successor = past.services.get(task.service_id), past.successors.get(task.id)
@@ -260,7 +279,10 @@ def _state_observation(past: Past, node: Node) -> Observation:
 
 
 def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> None:
-    """Any change sets a node's ``UpdatedAt``, so that is only the latest time at which its state can have begun."""
+    """Adds an ongoing outage or drain to ``episodes`` if the node is currently down or drained, and none is listed yet.
+
+    The node's ``UpdatedAt`` is used as the start. The real start may be earlier, since any change updates that field.
+    """
     node = past.snapshot.nodes.get(node_id)
     updated = past.swarm_time(node.updated) if node is not None else None
     if node is None or updated is None:
@@ -287,7 +309,10 @@ def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> Non
 
 
 def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
-    """Yields the reboots and engine restarts of a node since it joined, and the shutdown of an engine that is gone."""
+    """Yields a node's reboots and engine restarts since it joined the swarm.
+
+    An engine shutdown without a restart is included if the engine still does not respond.
+    """
     sources, node, name = past.read[node_id], past.nodes.get(node_id), past.node_name(node_id)
     joined = (past.swarm_time(node.created) if node is not None else None) or -math.inf
     if sources.first_start is not None:
@@ -295,7 +320,7 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
     boots = [line.observation for line in past.logged_on(Topic.BOOT, node_id)]
     if (host := past.host(node_id)) is not None and host.boot is not None:
         at = past.local_time(host.boot, node_id)
-        # The kernel computes it from the clock, so it moves when the clock is set.
+        # The kernel derives the boot time from the current time, so it shifts when the clock is set.
         if sources.engine_start is None or host.boot < sources.engine_start:
             boots.append(Observation(at=at, source="boot time", node=name, text=f"{name} booted"))
     starts = [line.observation for line in past.logged_on(Topic.ENGINE_STARTED, node_id)]
@@ -342,7 +367,11 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
 def _unlogged_starts(
     past: Past, node_id: str, stops: Sequence[Observation], starts: Sequence[Observation]
 ) -> list[Observation]:
-    """Returns the registrations after a shutdown that no known start precedes, as with a log level above info."""
+    """Finds engine starts that are missing from a node's log, as happens if its log level is above ``info``.
+
+    If the node registered with a manager after one of the shutdowns in ``stops``, and none of the known ``starts`` lies
+    in between, that registration is returned as evidence of a start.
+    """
     registrations = [line.observation for line in past.logged_on(Topic.REGISTERED, node_id)]
     returns = (next((seen for seen in registrations if seen.at > stop.at + TOLERANCE), None) for stop in stops)
     return [
@@ -353,7 +382,10 @@ def _unlogged_starts(
 
 
 def _restarts_in_tasks(past: Past, node_id: str) -> Iterator[Episode]:
-    """Yields the restarts of an unreachable engine, at which it found the containers of several services dead."""
+    """Infers engine restarts from the task history, for a node that dnet-tui cannot connect to.
+
+    A restart is assumed if the containers of several services were reported dead at the same moment.
+    """
     dead = [task for task in past.tasks_on.get(node_id, ()) if was_found_dead(task)]
     for run in runs(dead, lambda task: task.since or 0.0, 0.5):
         if len({task.service_id for task in run}) > 1 and (at := run[0].since):
@@ -364,7 +396,11 @@ def _restarts_in_tasks(past: Past, node_id: str) -> Iterator[Episode]:
 
 
 def _was_killed(past: Past, node_id: str, restart: float) -> bool:
-    """Evaluates a restart that no shutdown message precedes. That message may also be older than the period."""
+    """Returns whether there is evidence that the engine crashed or was killed before it started at time ``restart``.
+
+    Called if no shutdown message was found. That alone proves nothing, since the message may predate the part of the
+    log that was read.
+    """
     if any(line.at < restart - TOLERANCE for line in past.logged_on(Topic.ENGINE_STARTED, node_id)):
         return True
     finished = (
@@ -375,7 +411,10 @@ def _was_killed(past: Past, node_id: str, restart: float) -> bool:
 
 
 def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
-    """Merges a restart into the outage that it belongs to, or into the restart just before it."""
+    """Adds a reboot or engine restart to a node's ``episodes``.
+
+    It is merged into an outage that it overlaps, or into another engine restart just before it.
+    """
     end = restart.end or restart.start
     for episode in episodes:
         if episode.kind is IncidentKind.TASKS_MOVED and restart.start < episode.start < end:
@@ -432,7 +471,10 @@ def _heartbeat(past: Past) -> float:
 
 
 def _add_detection_delay(past: Past, episode: Episode) -> None:
-    """Swarm marks a node as down three heartbeat periods after its last heartbeat, so it has missed at least two."""
+    """Moves the start of a node's outage back by two heartbeat periods, to allow for Swarm's delay in noticing it.
+
+    Swarm marks a node as down three periods after its last heartbeat, so the node failed at least two periods earlier.
+    """
     if episode.down is None or episode.started_earlier:
         return
     (noticed, end), delay = episode.down, max(0.0, 2 * (_heartbeat(past) - _HEARTBEAT_JITTER))
@@ -446,10 +488,13 @@ def _add_detection_delay(past: Past, episode: Episode) -> None:
 def _add_lost_leadership(
     past: Past, election: LeaderChange, node_id: str, episodes: Sequence[Episode], changes: Sequence[_Change]
 ) -> None:
-    """Dates a leader's outage from when the other managers lost it, unless it has shown any sign of life since.
+    """Moves the start of a former leader's outage back to when the other managers lost contact with it.
 
-    Its successor waits six heartbeat periods for it. If it is back by then, or there is no leader by then, it is never
-    marked as down. Beyond that time, only its own log proves that it was silent.
+    Swarm notices a failed leader late: the new leader waits six heartbeat periods before marking it as down, and never
+    does so if the node is back by then or there is no leader.
+
+    The outage is unchanged if the node showed any activity in between. An outage that starts more than six periods
+    after the election is moved only if the node's own log is available to show that it was inactive.
     """
     lost = election.loss if election.old and election.loss else election.evidence[0]
     timeout = 6 * (_heartbeat(past) + _HEARTBEAT_JITTER) + TOLERANCE
@@ -470,7 +515,10 @@ def _add_lost_leadership(
 
 
 def claim_failures(episodes: Sequence[Episode], failures: Sequence[Failure]) -> list[Failure]:
-    """Gives each outage the containers that ended with it. Returns the other failures."""
+    """Attaches task and container failures to the node outage or restart that caused them.
+
+    Returns the remaining failures.
+    """
     outages: dict[str, list[Episode]] = defaultdict(list)
     for episode in episodes:
         if episode.down is not None or episode.kind in (IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED):
@@ -498,7 +546,11 @@ def _ended_with(outage: Episode, failure: Failure) -> bool:
 
 
 def _is_restamped(outage: Episode, failure: Failure) -> bool:
-    """Returns whether a task failed at an unknown time before a restart, which has renewed the time in its status."""
+    """Returns whether a task's failure only appears to coincide with an engine restart.
+
+    A restarted engine may reset the status timestamp of tasks that failed earlier, so their real failure time is
+    unknown.
+    """
     if outage.restarted is None or failure.task is None or (failure.task.created or 0.0) > outage.start:
         return False
     is_only_in_history = all(seen.source == TASK_HISTORY for seen in failure.evidence)

@@ -1,4 +1,4 @@
-"""Merges and indexes the sources, with all times corrected to this machine's clock."""
+"""Merges and indexes the events, tasks and logs for a timeline, and converts their times to this machine's clock."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ ENGINE_LOG, KERNEL_LOG, EVENTS, TASK_HISTORY, RECORDING = (
     "task history",
     "recording",
 )
-#: Seconds by which the times of one step may differ between two sources.
+#: Seconds by which two sources may disagree on the time of the same occurrence.
 TOLERANCE = 2.0
 #: Seconds within which Swarm usually replaces a failed task.
 _REPLACEMENT = 5.0
@@ -40,13 +40,13 @@ _SET_BY_MANAGER = frozenset({"new", "pending", "assigned", "orphaned", "remove"}
 
 
 class Logged(NamedTuple):
-    """A recognized line of a node's log."""
+    """A line of a node's dockerd or kernel log that matched a known message, with its parsed fields."""
 
     at: float
     node_id: str
     fields: dict[str, str]
     similar: int
-    """The number of similar lines that it stands for."""
+    """The number of log lines that this one represents: itself, plus the similar lines skipped before it."""
     observation: Observation
 
 
@@ -56,7 +56,7 @@ def seconds_text(seconds: float) -> str:
 
 
 def runs(items: Iterable[_T], at: Callable[[_T], float], pause: float) -> Iterator[list[_T]]:
-    """Sorts items by time, and splits them wherever more than ``pause`` seconds pass."""
+    """Sorts items by time, and yields them in groups. A gap of more than ``pause`` seconds starts a new group."""
     run: list[_T] = []
     for item in sorted(items, key=at):
         if run and at(item) - at(run[-1]) > pause:
@@ -77,7 +77,7 @@ def slots_of(tasks: Iterable[Task]) -> dict[tuple[str, int | str], list[Task]]:
 
 
 class Past:
-    """The sources of one timeline, ready for the rules that find incidents."""
+    """The events, tasks and logs for one timeline, indexed for the functions that detect incidents."""
 
     def __init__(self, sources: Sources) -> None:
         self.sources, self.snapshot = sources, sources.snapshot
@@ -97,7 +97,7 @@ class Past:
         self.own = {*self.snapshot.relays_seen, *(id for id, service in self.services.items() if service.is_one_off)}
         """The IDs of dnet-tui's temporary services."""
         self.events = self._merged_events()
-        """By type, oldest first."""
+        """Docker events by object type, such as ``container``, oldest first."""
         latest = (*sources.recorded.tasks, *sources.tasks)
         self.tasks = {task.id: self._corrected(task) for task in latest if task.service_id not in self.own}
         self.slots = slots_of(self.tasks.values())
@@ -110,7 +110,7 @@ class Past:
                 self.tasks_on[task.node_id].append(task)
                 self.tasks_of[task.service_id].append(task)
         self.logged: dict[Topic, list[Logged]] = defaultdict(list)
-        """Oldest first."""
+        """The recognized lines of all nodes' logs by message type, oldest first."""
         self._logged_on: dict[tuple[Topic, str], list[Logged]] = defaultdict(list)
         self._read_logs()
         self._first_reports = {line.fields.get("task.id", ""): line.at for line in self.logged[Topic.TASK_ERROR][::-1]}
@@ -122,7 +122,7 @@ class Past:
         return at - self._ahead.get(node_id, 0.0)
 
     def swarm_time(self, at: float | None) -> float | None:
-        """Corrects the time of a swarm object, which the leader has set."""
+        """Converts a swarm object's timestamp, such as ``CreatedAt``, from the leader's clock to this machine's."""
         return None if at is None else self.local_time(at, self._leader)
 
     def node_name(self, node_id: str) -> str:
@@ -136,7 +136,10 @@ class Past:
         return node.host if node is not None and isinstance(node.host, HostReport) else None
 
     def log_start(self, node_id: str) -> float:
-        """Returns the time from which a node's engine log is known; infinity if it was not read."""
+        """Returns the time since which a node's dockerd log is available.
+
+        Returns ``inf`` if the log was not read, and ``-inf`` if it goes back to before the node joined the swarm.
+        """
         host = self.host(node_id)
         if host is None or host.engine.start is None:
             return math.inf
@@ -145,11 +148,17 @@ class Past:
         return -math.inf if is_whole else start
 
     def logged_on(self, topic: Topic, node_id: str) -> Sequence[Logged]:
-        """Returns the lines about a node: its own, or for the dispatcher's messages those that name it."""
+        """Returns the log lines of type ``topic`` that concern a node.
+
+        Most come from the node's own log. Lines about expired heartbeats and registrations come from a manager's log.
+        """
         return self._logged_on.get((topic, node_id), ())
 
     def recorded_from(self, at: float) -> float:
-        """Returns the time from which all changes of tasks up to ``at`` were recorded and loaded; else infinity."""
+        """Returns the start of the uninterrupted period up to ``at`` for which the recording supplies all task changes.
+
+        Returns infinity if ``at`` was not recorded, or that part of the recording was not loaded.
+        """
         recorded = self.sources.recorded
         starts = (max(start, recorded.versions_from) for start, end in recorded.spans if at <= end)
         return next((start for start in starts if start <= at), math.inf)
@@ -169,7 +178,10 @@ class Past:
         return f"{self.service_name(task.service_id)}.{task.slot or self.node_name(task.node_id)}"
 
     def task_observation(self, task: Task, text: str = "", at: float | None = None) -> Observation:
-        """Describes a task's last state, or else what ``text`` says about it. The result is redacted already."""
+        """Returns a line of evidence about a task: its name, followed by ``text`` or else by its state and error.
+
+        Secrets in it are redacted.
+        """
         text = self._redacted(text or f"{task.state}{f': {task.error}' if task.error else ''}")
         return Observation(
             at=at or task.since or task.created or 0.0,
@@ -179,10 +191,11 @@ class Past:
         )
 
     def ended(self, task: Task) -> float:
-        """Returns when a task that is over ended, or else when Swarm gave up on it.
+        """Returns the best estimate of when a finished task ended.
 
-        The time in its status can be much later: a node reports only once it is back, and a restarted engine may stamp
-        the status of an old task anew.
+        The timestamp in its status can be much too late: a node that was down reports only once it is back, and a
+        restarted engine may reset the timestamp. The first report of the failure, or the creation time of the
+        replacement task, is used if it is clearly earlier.
         """
         at, successor = task.since or self.now, self.successors.get(task.id)
         earlier = [self._first_reports.get(task.id, at)]
@@ -191,10 +204,11 @@ class Past:
         return min(earlier) if min(earlier) < at - TOLERANCE else at
 
     def has_lost_successor(self, task: Task) -> bool:
-        """Returns whether the task that replaced this one may be missing from the history.
+        """Returns whether the task that replaced ``task`` may be missing from Swarm's task history.
 
-        That happens with a scale-down or a removed node. Swarm creates the replacement before it shuts a task down, and
-        soon after a failure, unless it gives up.
+        Tasks disappear from the history when a service is scaled down or a node is removed. Swarm normally creates a
+        replacement before it shuts a task down, or soon after a failure. A long delay until the next known task
+        therefore suggests that one is missing.
         """
         service, successor = self.services.get(task.service_id), self.successors.get(task.id)
         if service is None or successor is None or not task.is_over:
@@ -206,7 +220,11 @@ class Past:
         return is_restarted and delay > _REPLACEMENT and self.recorded_from(successor.created or 0.0) > self.ended(task)
 
     def _estimate_clocks(self) -> None:
-        """Estimates the offsets of unreachable nodes. A task's status cannot precede it, nor follow its last update."""
+        """Estimates the clock offsets of the nodes that dnet-tui cannot connect to, from the timestamps of their tasks.
+
+        A task's status time is set by its node, and must lie between ``CreatedAt`` and ``UpdatedAt``, which the leader
+        sets. Any excess is due to the node's clock.
+        """
         offsets: dict[str, float] = {}
         for task in self.sources.tasks:
             if task.node_id in self._ahead or task.state in _SET_BY_MANAGER:
@@ -273,7 +291,10 @@ class Past:
         return by_type
 
     def _is_replayed(self, removal: Event) -> bool:
-        """A manager that starts replays its Raft log, and gives old removals the current time."""
+        """Returns whether a ``remove`` event is probably an old one that a manager emitted again when it started.
+
+        A starting manager replays its Raft log, and gives old removals the current time.
+        """
         node = self.read.get(removal.node_id)
         return node is not None and node.engine_start is not None and -TOLERANCE < removal.time - node.engine_start < 30
 

@@ -1,4 +1,4 @@
-"""Reads the sources of a timeline from a cluster, its nodes, the journal and the recording."""
+"""Fetches the data for a timeline: events, tasks and logs from the cluster, and dnet-tui's journal and recording."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _MARGIN = 900.0
 _PARALLEL_NODES, _PARALLEL_INSPECTIONS = 32, 4
 #: Limits: containers inspected on one node, and entries of the journal.
 _MAX_INSPECTED, _MAX_JOURNAL = 100, 5000
-#: Seconds for which a listing of the tasks is reused, and over which the responses of nodes are gathered.
+#: Seconds for which the cached task list is reused, and seconds to wait for more nodes before yielding a timeline.
 _FRESH, _GATHER = 3.0, 0.15
 
 
@@ -50,11 +50,15 @@ async def read_timeline(
     timeout: float = 20.0,
     clock: Callable[[], float] = time.time,
 ) -> AsyncGenerator[Timeline, None]:
-    """Yields what the primary engine knows, and then more as nodes respond. The last timeline has no ``pending``.
+    """Yields the timeline from ``since`` to ``until`` repeatedly, more complete each time as further nodes respond.
 
-    It opens no connection, so it never prompts or starts the relay service: it reads the nodes that the cluster has
-    contacted. Without ``node_logs``, it waits for none of them and runs no command. A source that cannot be read within
-    ``timeout`` seconds is a gap. Without a live engine, as in a replay, only ``recording`` is read.
+    The first result comes as soon as the engine that dnet-tui is connected to has responded. In the last one,
+    ``pending`` is empty.
+
+    Only existing connections to nodes are used, so this never prompts the user or starts dnet-tui's relay service. If
+    ``node_logs`` is false, it neither waits for nodes that are still connecting nor runs commands on any node. A source
+    that cannot be read within ``timeout`` seconds is reported in ``Timeline.gaps``. In a replay, only ``recording`` is
+    read.
     """
     sources = Sources(
         since=since, until=until, now=clock(), snapshot=cluster.snapshot, live=bool(cluster.engine.api_version)
@@ -108,7 +112,9 @@ def _with_recording(sources: Sources, recording: RecordedHistory) -> Sources:
 
 
 async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, timeout: float) -> Sources:
-    """Adds the journal, and what a manager knows."""
+    """Returns ``sources`` plus dnet-tui's command journal and, on a manager, the tasks, spec changes and stack
+    revisions.
+    """
     snapshot, since = sources.snapshot, sources.since - _MARGIN
     unread = dict(sources.unread)
 
@@ -167,7 +173,7 @@ class _NodeReader:
         if not self._logs:
             return
         if isinstance(node, Unread):
-            # The login may work although the engine does not, and then the logs say why.
+            # SSH may work even if the engine does not respond, and the node's logs may then show why.
             link = self._cluster.nodes.link(node_id) if self._cluster.nodes is not None else None
             if link is None or link.lacks(Capability.COMMANDS):
                 return
@@ -190,12 +196,18 @@ class _NodeReader:
         return self._cluster.engine if is_primary else await self._cluster.engine_at(node_id)
 
     async def _wait_for_link(self, node_id: str) -> Unread | None:
-        """Returns why a node's engine cannot be read, once its connection has succeeded, failed or needs the user."""
+        """Waits until the connection to a node has succeeded, has failed, or needs input from the user.
+
+        Returns ``None`` if the node is connected, otherwise the reason why it is not.
+        """
         await wait_until(self._cluster, lambda: not self._link_problem(node_id)[1], None)
         return self._link_problem(node_id)[0]
 
     def _link_problem(self, node_id: str) -> tuple[Unread | None, bool]:
-        """Returns why a node's engine cannot be read now, and whether that is worth waiting for."""
+        """Returns why a node is not connected, and whether to wait because the connection is still being set up.
+
+        The reason is ``None`` if the node is connected.
+        """
         snapshot, nodes = self._cluster.snapshot, self._cluster.nodes
         link = snapshot.links.get(node_id)
         if node_id == snapshot.node_id or (link is not None and link.state is LinkState.LIVE):
@@ -240,7 +252,7 @@ class _NodeReader:
     def _may_have_failed(self, container: Container) -> bool:
         if container.state == "restarting" or (container.health == "unhealthy" and container.state == "running"):
             return True
-        # A listing rounds ages, and "About an hour" can be 90 minutes.
+        # The container list rounds ages, and "About an hour" can be 90 minutes.
         age = (self._sources.now - (container.since or self._sources.now)) / 1.5
         is_recent = age <= self._sources.now - self._sources.since + _MARGIN
         return container.state in ("exited", "dead") and is_recent and container.exit_code != 0
@@ -268,7 +280,10 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 async def _buffered_events(engine: Engine, node_id: str, now: float) -> list[Event]:
-    """Returns all events that an engine still has. Unlike a stream, a request with ``until`` has an end."""
+    """Returns all the past Docker events that an engine still has in memory.
+
+    The ``until`` parameter makes the request end, instead of streaming new events.
+    """
     body = await engine.call("GET", "/events", params={"since": "1", "until": f"{now:.6f}"})
     if isinstance(body, str):  # API 1.52 has another content type
         return decode.events(body.encode(), node_id)

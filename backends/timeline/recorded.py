@@ -1,4 +1,4 @@
-"""Loads the part of a recording that a timeline needs. Of a long or busy period, it loads only the newest part."""
+"""Loads the data that a timeline needs from a recording. If a period has too much data, only the newest is loaded."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from backends.recording.api import RecordedHistory
 from backends.state.manager_problems import NO_LEADER
 from backends.timeline.sources import Recorded
 
-#: Limits: events, changes of tasks and services, logs of failed tasks, and the lines of one.
+#: Maximum numbers of events, of changes to tasks and services, of failed tasks' logs, and of lines per log.
 _MAX_EVENTS, _MAX_CHANGES, _MAX_LOGS, _LOG_LINES = 20_000, 50_000, 200, 5
-#: Seconds of the newest slice of versions. The rate of its changes decides how much more is loaded.
+#: The newest changes are loaded first, covering this many seconds. Their rate determines how much more is loaded.
 _FIRST_SLICE = 1800.0
 
-#: The most killed tasks whose events are looked up, and the seconds around each that are searched.
+#: Maximum number of killed tasks whose ``oom`` events are looked up, and the seconds searched around each kill.
 _MAX_KILLS, _OOM_WINDOW = 50, 10.0
 _MAX_LEADERLESS = 20
 
@@ -25,7 +25,10 @@ _Version = tuple[float, str, object]
 
 
 def read_recorded(recording: RecordedHistory, since: float, until: float) -> Recorded:
-    """Blocks. Raises ``BackendError``."""
+    """Loads the events and object changes that were recorded from ``since`` to ``until``.
+
+    Blocks, and raises ``BackendError`` if the recording cannot be read.
+    """
     spans = [(start, end) for start, end in recording.spans() if start <= until and end >= since]
     if not spans:
         return Recorded()
@@ -52,7 +55,11 @@ def read_recorded(recording: RecordedHistory, since: float, until: float) -> Rec
 def _leaderless(
     recording: RecordedHistory, spans: Sequence[tuple[float, float]], since: float, until: float
 ) -> list[tuple[float, float, str]]:
-    """Returns the newest periods in which the manager had no leader. It may say so only once, between timeouts."""
+    """Returns (start, end, manager's node ID) for the most recent recorded periods in which the swarm had no leader.
+
+    During such a period, most requests may just time out. An unbroken series of manager errors therefore counts in full
+    if at least one of them says that there is no leader.
+    """
     periods = []
     changes = [*recording.manager_problems(since, until), (until, "")]
     for has_problem, group in groupby(pairwise(changes), lambda pair: bool(pair[0][1])):
@@ -64,7 +71,10 @@ def _leaderless(
 
 
 def _oom_events(recording: RecordedHistory, tasks: Sequence[Task], before: float) -> Iterator[Event]:
-    """Looks for the cause of exit code 137 among the events that are otherwise not loaded."""
+    """Yields the recorded ``oom`` events of tasks that exited with code 137 (SIGKILL) before the time ``before``.
+
+    Events that old are not loaded in bulk, so each task's are looked up separately.
+    """
     killed = [
         task for task in tasks if task.state == "failed" and task.exit_code == 137 and (task.since or 0.0) < before
     ]
@@ -77,7 +87,10 @@ def _oom_events(recording: RecordedHistory, tasks: Sequence[Task], before: float
 def _newest_versions(
     recording: RecordedHistory, since: float, until: float
 ) -> tuple[dict[Kind, list[_Version]], float]:
-    """Returns the versions of tasks and services, oldest first, and the time from which they are complete."""
+    """Loads the recorded changes to tasks and services, working back from ``until`` up to about ``_MAX_CHANGES``.
+
+    Returns (the changes by object type, oldest first; the earliest time that was loaded).
+    """
     versions: dict[Kind, list[_Version]] = {Kind.TASK: [], Kind.SERVICE: []}
     end, length, changes = until, _FIRST_SLICE, 0
     while True:
@@ -93,7 +106,10 @@ def _newest_versions(
 
 
 def _last_versions(versions: Sequence[_Version]) -> list[Task]:
-    """A task that was removed before its end was recorded counts as having ended then."""
+    """Returns the final recorded state of each task.
+
+    A task that disappeared before it was recorded as finished is treated as having ended when it disappeared.
+    """
     tasks: dict[str, Task] = {}
     for at, id, task in versions:
         if id in tasks and tasks[id].is_over:
@@ -101,7 +117,7 @@ def _last_versions(versions: Sequence[_Version]) -> list[Task]:
         if isinstance(task, Task):
             tasks[id] = task
         elif id in tasks:
-            # One that Swarm had given up went with its node. Any other was scaled down, or its service removed.
+            # If Swarm wanted it shut down, its node was removed. Otherwise its service was scaled down or removed.
             state = "orphaned" if tasks[id].desired_state == "shutdown" else "remove"
             tasks[id] = replace(tasks[id], state=state, since=at)
     return list(tasks.values())

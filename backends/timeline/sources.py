@@ -1,4 +1,4 @@
-"""What was read from a cluster and its recording, before any interpretation."""
+"""Data types for the raw input of a timeline: the events, tasks and logs read from a cluster and its recording."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.timeline.host_logs import HostReport
 
 @dataclass(frozen=True, slots=True)
 class Unread:
-    """Why a source was not read."""
+    """The reason why some of a timeline's data, such as a node's logs, could not be read, and a hint for the user."""
 
     reason: str
     hint: str = ""
@@ -20,18 +20,18 @@ class Unread:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSources:
-    """What one node still holds. Times are by its own clock."""
+    """The events, containers and logs that were read from one node. Times are by that node's clock."""
 
     unread: Unread | None = None
-    """Set if the engine did not respond, so that there is only ``host``."""
+    """Why the node's Docker engine could not be read. If set, only the logs in ``host`` are available."""
     events: Sequence[Event] = ()
-    """The engine's whole buffer, in its order."""
+    """All the Docker events that the engine still had in memory, in the order in which it returned them."""
     containers: Sequence[tuple[Container, ContainerDetail]] = ()
-    """The containers that may have failed in the period."""
+    """The containers that may have failed during the timeline's period, each with its ``docker inspect`` data."""
     uninspected: int = 0
-    """The number of further such containers."""
+    """The number of possibly failed containers that were not inspected, because there were too many."""
     engine_start: float | None = None
-    """When the engine last started; it creates its ``bridge`` network anew each time."""
+    """When the engine last started, taken from the creation time of ``bridge``, which it recreates at each start."""
     first_start: float | None = None
     host: HostReport | Unread = Unread("not read")
 
@@ -46,27 +46,27 @@ class StackRevision:
     user: str = ""
     command: str = ""
     changes: Mapping[str, tuple[str, ...]] | None = None
-    """The redacted changes by service name; ``None`` if the previous revision is no longer kept."""
+    """What changed in each service, by name, with secrets redacted; ``None`` if the previous revision was deleted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recorded:
-    """The part of a recording that concerns the period. The versions of objects are oldest first."""
+    """The data loaded from a recording for a timeline's period. Successive versions of an object are oldest first."""
 
     spans: Sequence[tuple[float, float]] = ()
     events: Sequence[Event] = ()
     events_from: float = 0.0
-    """Earlier events were not loaded."""
+    """Events before this time were not loaded, because there were too many; 0 if all were loaded."""
     versions_from: float = 0.0
-    """Earlier versions of tasks and services were not loaded."""
+    """Task and service changes before this time were not loaded, because there were too many; 0 if all were loaded."""
     nodes: Sequence[tuple[float, Node]] = ()
     services: Sequence[tuple[float, Service]] = ()
     tasks: Sequence[Task] = ()
-    """The version in which each has ended, or else its last one."""
+    """Each task as it was first recorded after it ended, or its latest version if it has not ended."""
     running: Sequence[Task] = ()
-    """The versions of tasks while they ran, which tell when they started."""
+    """The tasks as they were recorded while running. Their status timestamps show when they started."""
     leaderless: Sequence[tuple[float, float, str]] = ()
-    """The periods in which the recorder's manager had no leader, with its node ID."""
+    """(Start, end, node ID) of each period in which the manager that was being recorded had no leader."""
     last_lines: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The end of failed tasks' logs, by task ID."""
 
@@ -78,9 +78,9 @@ class Sources:
     now: float
     snapshot: Snapshot
     live: bool = True
-    """False if there is only a recording."""
+    """False in a replay, where a recording is the only source of data."""
     seen_events: Sequence[Event] = ()
-    """The events that this session has received. The engines may no longer have them."""
+    """The Docker events received since dnet-tui started. The engines may have discarded them by now."""
     tasks: Sequence[Task] = ()
     task_changes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """How a task's spec differs from that of the task that it replaced, by task ID. Not all tasks are compared."""
@@ -90,7 +90,7 @@ class Sources:
     journal: Sequence[JournalEntry] = ()
     recorded: Recorded = Recorded()
     nodes: Mapping[str, NodeSources | Unread] = field(default_factory=dict)
-    """By node ID, which is empty outside a swarm."""
+    """The data read from each node, or why it could not be read, by node ID. A standalone engine's ID is ``""``."""
     unread: Mapping[str, Unread] = field(default_factory=dict)
-    """The cluster-wide sources that failed, by name."""
+    """Why cluster-wide data could not be read, by the name of the source, such as ``task history``."""
     pending: tuple[str, ...] = ()

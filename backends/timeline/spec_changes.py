@@ -1,4 +1,4 @@
-"""Reads what changed between specs: of a service, of a task and its replacement, and of a stack's revisions."""
+"""Finds what an update changed, by comparing successive specs of a service, of its tasks, or of a stack."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends.state.wording import image_change
 from backends.timeline.past import slots_of
 from backends.timeline.sources import StackRevision
 
-#: The most replacements whose specs are compared, and the most IDs in one request.
+#: Maximum number of (old task, new task) pairs whose specs are compared, and of IDs per request.
 _MAX_REPLACEMENTS, _IDS_PER_REQUEST = 300, 100
 
 
@@ -56,7 +56,7 @@ async def _inspect_all(engine: Engine, collection: str, ids: Iterable[str]) -> d
 
 
 async def read_spec_changes(engine: Engine, snapshot: Snapshot, since: float) -> dict[str, tuple[str, ...]]:
-    """Compares the services that were updated after ``since`` with their previous specs."""
+    """Returns how ``Spec`` differs from ``PreviousSpec`` for each service updated after ``since``, by service ID."""
     ids = [
         id for id, service in snapshot.services.items() if service.previous_image and (service.updated or 0) >= since
     ]
@@ -73,7 +73,11 @@ async def read_spec_changes(engine: Engine, snapshot: Snapshot, since: float) ->
 
 
 def _replacements(tasks: Iterable[Task], since: float) -> list[tuple[Task, Task]]:
-    """Chooses the replacements to compare: of each service's, those of running tasks first, and the newest first."""
+    """Selects up to ``_MAX_REPLACEMENTS`` (old task, new task) pairs whose specs are worth fetching and comparing.
+
+    The selection is spread across services and ten-minute periods. Within each, it prefers old tasks that had not
+    failed, and then the newest pairs.
+    """
     pairs = [pair for slot in slots_of(tasks).values() for pair in pairwise(slot) if (pair[1].created or 0) >= since]
     pairs.sort(
         key=lambda pair: (pair[0].failed and (pair[0].since or 0) < (pair[1].created or 0), -(pair[1].created or 0))
@@ -88,7 +92,11 @@ def _replacements(tasks: Iterable[Task], since: float) -> list[tuple[Task, Task]
 
 
 def _only_placement(before: Spec, after: Spec) -> bool:
-    """Swarm keeps a task whose node meets the new placement, so such a difference may date from long before."""
+    """Returns whether two task specs differ only in ``Placement``.
+
+    Such a difference may come from a much older update: Swarm does not replace a task whose node meets the new
+    constraints.
+    """
     old, new = (as_object(spec["TaskTemplate"]) for spec in (before, after))
     return old != new and {**old, "Placement": None} == {**new, "Placement": None}
 
@@ -96,7 +104,10 @@ def _only_placement(before: Spec, after: Spec) -> bool:
 async def read_task_changes(
     engine: Engine, snapshot: Snapshot, tasks: Sequence[Task], since: float
 ) -> dict[str, tuple[str, ...]]:
-    """Compares new tasks with those that they replaced. That tells an update from a task that was only moved."""
+    """Returns how each new task's spec differs from that of the task it replaced, by the new task's ID.
+
+    This distinguishes a service update from a task that was only restarted or moved to another node.
+    """
     pairs = await asyncio.to_thread(_replacements, tasks, since)
     raw, networks = (
         await _inspect_all(engine, "tasks", {task.id for pair in pairs for task in pair}),

@@ -43,7 +43,7 @@ def _apply(codes: str, colour: str, bold: bool) -> tuple[str, bool]:
 
 
 def spans(text: str) -> tuple[Span, ...]:
-    """Returns the visible text of a log line as styled spans."""
+    """Splits a log line at its ANSI colour codes into (text, style) pairs. Other escape sequences are dropped."""
     if "\x1b" not in text and "\x9b" not in text:
         return ((text, ""),)
     out: list[Span] = []

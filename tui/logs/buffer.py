@@ -58,17 +58,17 @@ class LogBuffer:
         self.skipped = 0
         self.received = 0
         self.hits: list[int] = []
-        """Indices of the lines that match the search, excluding hidden sources."""
+        """Indices of the lines that match the search, excluding lines of hidden tasks or containers."""
         self.search = Search()
         self.only_hits = False
         self.hidden: frozenset[str] = frozenset()
         self.sources: dict[str, str] = {}
-        """Maps each source to its node ID, in order of first appearance."""
+        """Maps the ID of each task or container in the log to its node ID, in order of first appearance."""
         self._times: list[float] = []
         """The timestamp by which each entry is sorted."""
         self._newest = float("-inf")
         self._arranged = 0
-        """Number of leading entries that are sorted by time."""
+        """Number of entries at the start of the buffer that are already sorted by time."""
 
     def __len__(self) -> int:
         """Returns the number of visible entries."""
@@ -97,7 +97,7 @@ class LogBuffer:
         return min(bisect_left(self._shown, index), max(len(self._shown) - 1, 0))
 
     def is_hit(self, entry: Entry) -> bool:
-        """True if an entry matches the search and its source is not hidden."""
+        """True if a log line matches the search, and the user has not hidden its task or container."""
         return isinstance(entry, LogLine) and entry.source not in self.hidden and self.search.matches(strip(entry.text))
 
     def _visible(self, entry: Entry, hit: bool) -> bool:

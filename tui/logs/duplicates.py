@@ -32,11 +32,11 @@ class SeenLines:
         self._turned: dict[str, float] = {}
         """For each task or container, the time of its newest log line when the hash sets were last rotated."""
         self._forgotten: dict[str, float] = {}
-        """For each source, the time up to which line hashes have been evicted."""
+        """For each task or container, the time up to which the hashes of its log lines have been discarded."""
         self.newest: dict[str, float] = {}
-        """The time of the newest line, by source."""
+        """The time of the newest log line, by task or container ID."""
         self.first: dict[str, float] = {}
-        """The time of the first line received, by source."""
+        """The time of the first log line received, by task or container ID."""
 
     def new(self, lines: Iterable[LogLine]) -> tuple[LogLine, ...]:
         """Returns the lines that have not been seen before, and remembers them."""

@@ -26,7 +26,7 @@ from tui.logs.unreadable import Unreadable, unreadable
 FIRST_RETRY, MAX_RETRY = 0.5, 4.0
 #: The backlog is complete after this many idle seconds, or, for a log that is never idle, after this many in total.
 BACKLOG_IDLE, BACKLOG_TIMEOUT = 0.5, 10.0
-#: Seconds that the rate is measured over.
+#: Seconds over which the rate of log lines is measured.
 WINDOW = 2.0
 #: A manager relays the logs of all nodes but does not report when one stops: a node that was disconnected for a few
 #: seconds sends nothing more to existing followers. Seconds between checks for missing lines, normally and while a node
@@ -102,7 +102,7 @@ class LogFeed:
         self._reading: asyncio.Timeout | None = None
         """Timeout used to interrupt the current read, so that the log is requested again."""
         self._from: float | None = None
-        """The time from which to request the log again in order to fill a gap; ``None`` if no gap is known."""
+        """The time from which to request the log again, to fetch lines that were missed; ``None`` if none were."""
         self._engine_message = ""
         """The last message that the engine itself wrote into the log stream."""
         self._known_ended: frozenset[str] = frozenset()
@@ -112,16 +112,18 @@ class LogFeed:
         self._end_reason = ""
         """Why the log ended. Set once all lines have arrived."""
         self._at_end: int | None = None
-        """Number of lines received when the log ended."""
+        """Number of lines that had been received when the log ended. Further lines mean that the container restarted.
+        """
         self.ended = ""
-        """Why the log ended, as a sentence fragment; empty while following."""
+        """Why the log ended, such as ``end of the log``; empty while it is still being followed."""
         self.waiting = True
         """True until the engine has responded."""
         self.lost = False
         """True while the connection is lost."""
         self._unrelayed: dict[str, tuple[float, list[asyncio.Task[None]]]] = {}
-        """Nodes whose lines the manager does not relay, by ID. Each value is (start time of the gap, asyncio tasks that
-        read from the node directly).
+        """The nodes whose log lines are not arriving through the manager, by node ID.
+
+        Each value is (when the lines stopped arriving, the asyncio tasks that read from the node directly).
         """
         self.unreadable: Unreadable | None = None
         """Set if the log driver does not support reading."""
@@ -221,7 +223,7 @@ class LogFeed:
         if not newest:
             self._from = None
             return self._options
-        # Nodes may have different clocks, and one's lines may come later than another's.
+        # Nodes may have different clocks, and the lines of one node may arrive later than those of another.
         since = min(at for at in newest.values() if at > max(newest.values()) - CONCURRENT_WINDOW) - OVERLAP
         if self._from is not None:
             since, self._from = min(since, self._from), None
@@ -288,9 +290,7 @@ class LogFeed:
         return container is not None and container.state == "running"
 
     async def _until(self, condition: Callable[[], bool], limit: float | None = None) -> None:
-        """Waits up to ``limit`` seconds until ``condition`` is true, rechecking it whenever tasks
-        or containers change.
-        """
+        """Waits up to ``limit`` seconds for ``condition``, rechecking it whenever tasks or containers change."""
         met = asyncio.Event()
 
         def changed(changes: Changes) -> None:
@@ -326,7 +326,7 @@ class LogFeed:
             except NotFound:
                 return self._finish("it was removed")
             if lines is None or self._reading is None:
-                continue  # the reader has noticed too, or will
+                continue  # the connection failed, which ``_run`` handles
             responding = {self._buffer.sources[by] for by, at in self._seen.newest.items() if at > before.get(by, 0.0)}
             responding = (responding - self._unrelayed.keys()) | {line.node_id for line in lines}
             back = self._note_missing((self._writing() | self._down()) - responding)

@@ -38,7 +38,7 @@ class LastLinesReader:
     ) -> None:
         """``on_loaded`` is called with a swarm task once that task's last log lines have been fetched.
 
-        ``fetch`` replaces the requests to the engines.
+        ``fetch``, if given, supplies the lines instead of the Docker API, for example from a recording.
         """
         self._fetch, self._on_loaded = fetch or partial(fetch_last_lines, cluster), on_loaded
         self.by_task: Mapping[str, LastLogLines] = MappingProxyType({})
@@ -96,7 +96,7 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
 
 
 async def recorded_lines(read: Awaitable[Sequence[str] | None]) -> LastLogLines:
-    """Formats the last lines that a recording has of a task."""
+    """Awaits a task's last log lines from a recording, and formats them for display or says why they are missing."""
     try:
         lines = await read
     except BackendError as error:

@@ -29,7 +29,7 @@ class Outages:
     def __init__(self, cluster: Cluster, buffer: LogBuffer) -> None:
         self._cluster, self._buffer = cluster, buffer
         self.missing: dict[str, _LogGap] = {}
-        """Nodes whose lines are missing, by ID."""
+        """The nodes whose log lines cannot currently be read, by node ID."""
         self._closed: list[_LogGap] = []
         self._direct: set[str] = set()
         self._lost: set[object] = set()

@@ -28,8 +28,7 @@ class LogDisplayOptions:
     times: bool = True
     wrap: bool = True
     sources: Mapping[str, tuple[str, str]] = field(default_factory=dict)
-    """Maps each task or container ID to the (label, style) shown before its log lines. If empty, no labels are shown.
-    """
+    """The (label, style) shown before each log line, by task or container ID. If empty, no labels are shown."""
     source_width: int = 0
     narrow: bool = False
     """Whether to omit fractions of seconds, for 80-column terminals."""
@@ -58,7 +57,7 @@ def _with_hits(text: Line, pattern: re.Pattern[str] | None, current: bool) -> Li
 
 
 def _fold(body: Line, cells: int) -> list[list[Span]]:
-    """Wraps spans to rows of ``cells`` cells, ignoring word boundaries."""
+    """Wraps styled text into rows that are ``cells`` terminal columns wide, ignoring word boundaries."""
     rows: list[list[Span]] = [[]]
     room = cells
     for text, style in body:
@@ -113,7 +112,7 @@ def rows(
 
 
 def format_for_file(line: LogLine, options: LogDisplayOptions) -> str:
-    """Formats a line for a saved log: UTC time, source, and text without escape sequences."""
+    """Formats a log line for saving to a file: UTC time, task or container name, and text without escape sequences."""
     at = "" if line.time is None else time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(line.time))
     fraction = "" if line.time is None else f".{int(line.time * 1000) % 1000:03}Z "
     label = options.sources.get(line.source, ("", ""))[0]

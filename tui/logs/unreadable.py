@@ -17,7 +17,7 @@ class Unreadable(NamedTuple):
 
     reason: str
     fix: str
-    """How to make future output readable."""
+    """Advice on changing the log driver, so that future logs can be read."""
 
 
 #: Path of the log driver in an object's JSON, and the keys of its name and options.

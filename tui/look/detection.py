@@ -16,12 +16,17 @@ _TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "
 
 
 def requested_color(theme: str, color: str, no_color: bool) -> str:
-    """Returns the ``color`` setting after ``--no-color`` and the ``ansi`` theme, which override it."""
+    """Returns the effective ``color`` setting: ``none`` with ``--no-color``, ``16`` with the ``ansi`` theme, else
+    ``color``.
+    """
     return "none" if no_color else "16" if theme == "ansi" else color
 
 
 def color_depth(environ: Mapping[str, str], color: str) -> str:
-    """Returns ``color`` if it is one of ``DEPTHS``, otherwise the one that the terminal supports."""
+    """Returns the colour depth to use: ``truecolor``, ``256``, ``16`` or ``none``.
+
+    It is detected from environment variables, unless the ``color`` setting is already one of these values.
+    """
     if color in DEPTHS:
         return color
     term = environ.get("TERM", "").lower()
@@ -35,10 +40,10 @@ def color_depth(environ: Mapping[str, str], color: str) -> str:
 
 
 def is_dark(environ: Mapping[str, str], theme: str) -> bool:
-    """Returns whether to draw for a dark background. Unless ``theme`` says so, the terminal decides; true if unknown.
+    """Returns whether the terminal's background is dark. A ``theme`` of ``dark`` or ``light`` overrides the detection.
 
     Terminals such as rxvt and Konsole put the background's colour number in the last field of ``COLORFGBG``. Colours 0
-    to 6 and 8 are dark.
+    to 6 and 8 are dark. If the variable is not set, the background is assumed to be dark.
     """
     if theme in ("dark", "light"):
         return theme == "dark"

@@ -31,7 +31,10 @@ def css_color(choice: ColorMode, token: str) -> str:
 
 
 def theme(choice: ColorMode) -> Theme:
-    """Returns the Textual theme for a colour mode. It is named ``choice.name``, and defines ``$d-<colour>``."""
+    """Builds the Textual theme for a colour depth and a dark or light background.
+
+    The theme is named ``choice.name``. It defines a CSS variable for each of dnet-tui's colours, such as ``$d-accent``.
+    """
 
     def c(token: str) -> str:
         return css_color(choice, token)

@@ -154,7 +154,11 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Returns the text colour for a PRODUCTION or STAGING badge. Ordinary text is white or black in any theme."""
+        """Returns the text colour for a PRODUCTION or STAGING badge.
+
+        The ordinary text colours become white, or black on a 16-colour STAGING badge, whether the theme is dark or
+        light.
+        """
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)
         match self.choice.depth:

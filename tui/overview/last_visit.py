@@ -1,4 +1,4 @@
-"""Stores when this user last looked at a cluster, in one small file per swarm and per engine."""
+"""Stores when the user last viewed a cluster in dnet-tui, in one small file per swarm and per engine."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends import folders
 from backends.model import Snapshot, Value
 
 _VERSION = 1
-#: Bytes that are read of a file.
+#: Maximum bytes read from a file.
 _MAX_SIZE = 1024
 
 
@@ -22,7 +22,11 @@ class _StoredVisit(Value, frozen=True, kw_only=True):
 
 
 def visit_paths(state_folder: Path, snapshot: Snapshot) -> list[Path]:
-    """Returns the files of the swarm and of the engine: without a quorum, a manager does not report the swarm's ID."""
+    """Returns the paths of the files that store when the user last viewed this cluster.
+
+    There is one for the swarm's ID and one for the engine's ID, because a manager without quorum does not report the
+    swarm's ID.
+    """
     ids = () if snapshot.engine is None else (snapshot.engine.swarm.cluster_id, snapshot.engine.id)
     names = (hashlib.sha256(id.encode(errors="replace")).hexdigest()[:24] for id in ids if id)
     return [state_folder / "visits" / f"{name}.json" for name in names]
@@ -37,15 +41,19 @@ def _read(path: Path) -> _StoredVisit | None:
 
 
 def last_visit(path: Path, now: float) -> float | None:
-    """Returns ``None`` if the file is missing, damaged or of another version, or if its time is in the future."""
+    """Returns the time at which the user last viewed the cluster, as stored in the file at ``path``.
+
+    Returns ``None`` if the file is missing, damaged or in another format version, or if the time is in the future.
+    """
     visit = _read(path)
     return visit.at if visit is not None and visit.version == _VERSION and 0 < visit.at <= now else None
 
 
 def save_visit(path: Path, at: float, now: float) -> None:
-    """Keeps a later visit of another instance, and the file of a newer dnet-tui.
+    """Stores ``at`` as the time at which the user last viewed the cluster.
 
-    A failed write is ignored: the next start then reports a longer period.
+    The file is left unchanged if another dnet-tui process has stored a later time, or if a newer release wrote it.
+    Write errors are ignored: the next session then just lists the incidents of a longer period.
     """
     visit = _read(path)
     if visit is None or (visit.version <= _VERSION and not at <= visit.at <= now):

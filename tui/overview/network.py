@@ -23,7 +23,7 @@ def _counted(ctx: RenderContext) -> list[Network]:
 
 
 def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tuple[Network, AddressUse, str]]:
-    """Returns up to ``limit`` networks with their ``address_use``, highest share of used addresses first."""
+    """Returns (network, IP address usage, text style) for the ``limit`` networks with the fullest subnets."""
     s = ctx.snapshot
     if len(networks) > FEW_NETWORKS:
         fullness = relations(s).fullness

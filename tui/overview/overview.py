@@ -46,9 +46,9 @@ def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
 
 #: Seconds that network usage may be stale: containers change with every event, addresses rarely do.
 _LAG = 2.0
-#: Rows that an optional block needs, with its rule.
+#: Rows that an optional block needs, including its title bar.
 _MIN_HEIGHT = 5
-#: Nodes that are listed before other blocks get any room.
+#: Room for this many nodes is reserved before other blocks get any.
 _MIN_NODES = 8
 #: Maximum number of busiest containers shown.
 _MAX_BUSIEST = 10
@@ -65,7 +65,10 @@ _LAYOUT: Memo[list[Line]] = Memo()
 def _cached(
     render: _Render[P], inputs: Callable[[Snapshot, float], tuple[object, ...]], max_age: float = inf
 ) -> _Render[P]:
-    """Keeps the block that ``render`` returns until its arguments or ``inputs`` change, or ``max_age`` seconds pass."""
+    """Wraps ``render``, a function that draws one section of the Overview page, with a cache.
+
+    The section is redrawn when the arguments or the values returned by ``inputs`` change, or after ``max_age`` seconds.
+    """
     memo: Memo[Block] = Memo()
 
     def cached(ctx: RenderContext, /, *args: P.args, **kwargs: P.kwargs) -> Block:

@@ -1,4 +1,4 @@
-"""Renders the Overview's pane of what happened since the user last looked."""
+"""Renders the pane on the Overview page that lists the incidents since the user last viewed the cluster."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _PRESENT_TENSE = re.compile(r" (is|has)(?= (being|in a|down|still|no leader|fail
 
 
 def _as_of(incident: Incident, time: str) -> Incident:
-    """Puts what was not over at ``time`` into the past tense, because the pane is not updated."""
+    """Rewords an ongoing incident in the past tense: ``web is down`` becomes ``web was down (ongoing at 14:32)``.
+
+    The pane is never refreshed, so the present tense could become wrong.
+    """
 
     def past(text: str) -> str:
         return _PRESENT_TENSE.sub(lambda match: " was" if match[1] == "is" else " had", text)
@@ -34,25 +37,29 @@ def _as_of(incident: Incident, time: str) -> Incident:
 
 
 def _order(incident: Incident) -> tuple[int, bool, int, float]:
-    """Among equals, what is over comes first, since the Overview lists current problems anyway. Then the widest."""
+    """Sort key that puts the most severe incidents first.
+
+    For equal severity, finished incidents come first, since the Overview lists current problems anyway. Next come those
+    that affect the most nodes and services, then the newest.
+    """
     return rank(incident), incident.end is None, -len(incident.lanes), -incident.start
 
 
 class Recap(Struct, frozen=True):
-    """What the manager and the recording know about the time before dnet-tui started."""
+    """The incidents from before dnet-tui started, as listed on the Overview page."""
 
     timeline: Timeline
     since_visit: bool
-    """Whether the period begins when the user last looked."""
+    """True if the period starts when the user last viewed the cluster; false if it is a fixed length of time."""
 
     @property
     def incidents(self) -> list[Incident]:
-        """The incidents other than the creation of a service."""
+        """The incidents to list. The mere creation of a service is omitted."""
         return [incident for incident in self.timeline.incidents if not incident.is_creation]
 
     @property
     def rows(self) -> int:
-        """The number of rows that show everything."""
+        """The number of rows needed to show all incidents."""
         return max(1, len(self.incidents))
 
     def title(self, now: float) -> Line:
@@ -63,14 +70,17 @@ class Recap(Struct, frozen=True):
         return ((f"Last {length}, until {moment(timeline.until, now, seconds=False)}", ""),)
 
     def counts(self, shown: int, key: str) -> Line:
-        """Returns the right end of the title, for a pane of ``shown`` rows. ``key`` opens the timeline."""
+        """Returns the text for the right end of the pane's title bar, such as ``3 of 7 incidents`` and a key hint.
+
+        ``shown`` is the number of rows in the pane. ``key`` is the key that opens the timeline.
+        """
         total = len(self.incidents)
         count = ("" if shown >= total else f"{shown} of ") + plural(total, "incident")
-        text = f"{count}{', gaps' if self.timeline.gaps else ''}   " if total else ""
-        return ((text, ""), *hints.keys((key, "timeline") if key else (":timeline", "opens")))
+        text = f"{count}{', data gaps' if self.timeline.gaps else ''}   " if total else ""
+        return ((text, ""), *hints.keys((key, "timeline") if key else (":timeline", "details")))
 
     def lines(self, now: float, cells: int, height: int) -> list[Line]:
-        """Renders the worst incidents, oldest first."""
+        """Renders the ``height`` most severe incidents, one per row, in chronological order."""
         timeline, incidents = self.timeline, self.incidents
         if not incidents:
             if timeline.gaps or timeline.pending:

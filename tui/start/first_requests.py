@@ -12,9 +12,10 @@ from backends.engine.prefetch import Prefetch, prefetch
 from backends.errors import BackendError
 from tui.options import StartOptions
 
-#: An engine and its in-flight responses.
+#: An engine's address, and the requests that were sent to it.
 FirstRequests = tuple[EndpointSpec, Prefetch]
-#: Extra kinds that a view needs, if not just the one it is named after. A test keeps this in sync with the tables.
+#: The object types that a view needs besides nodes, services and networks. By default, it needs the type that it is
+#: named after. A test keeps this in sync with the tables.
 _EXTRA_KINDS = {
     "": {"container"},
     "overview": {"container"},

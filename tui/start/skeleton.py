@@ -226,7 +226,10 @@ class _SgrStyler:
         return f"\x1b[{';'.join(filter(None, codes))}m"
 
     def _code(self, token: str, base: int) -> str:
-        """``base`` is the SGR code of black: 30 for the foreground, 40 for the background."""
+        """Returns the ANSI (SGR) parameters for a theme colour such as ``accent``.
+
+        ``base`` is 30 for the foreground, and 40 for the background.
+        """
         if self.depth == "16":
             return str(base + ANSI[token] % 8 + (60 if ANSI[token] >= 8 else 0)) if token in ANSI else ""
         rgb, index = THEMED[token][self.light]

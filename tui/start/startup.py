@@ -35,7 +35,7 @@ IMPORT_STEPS = (
 )
 #: Seconds to wait for the responses before the imports start.
 _GRACE = 0.05
-#: Minimum columns and rows for a first paint.
+#: Minimum columns and rows for drawing cluster data before Textual has loaded.
 _MIN_SIZE = (40, 10)
 
 

@@ -1,4 +1,7 @@
-"""Decides from the configuration and the command line what the relay service may do, for the UI and for scripts."""
+"""Decides from the configuration and the command line whether dnet-tui may start its relay service.
+
+The relay service is a temporary swarm service through which dnet-tui reaches nodes without SSH.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +31,16 @@ def relay_policy(
     requested: bool = False,
     confirmed: bool = False,
 ) -> RelayPolicy:
-    """Returns the policy for the engine at ``spec``, without a journal.
+    """Returns whether and how dnet-tui may start its relay service on the engine ``spec``.
+
+    The relay service is a temporary swarm service for reaching nodes without SSH. The result does not log to the
+    journal yet; see ``journal_recorder``.
 
     ``readonly`` and ``requested`` are the flags ``--readonly`` and ``--via-swarm``. ``config_missing`` is true in a
-    container that cannot see the user's configuration. In production, nothing starts without a question unless the
-    user has ``confirmed`` by name. Raises ``UsageError`` if a guard forbids a ``requested`` link.
+    container that cannot see the user's configuration. In a context marked as production, the user is always asked
+    first, unless they have already ``confirmed`` by giving the context's name.
+
+    Raises ``UsageError`` if ``--via-swarm`` was given but a setting, such as read-only mode, forbids the service.
     """
     marks = config.marks(spec)
     locked = config.effective_readonly(readonly or marks.readonly)
@@ -68,9 +76,10 @@ def relay_policy(
 
 
 def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
-    """Returns the names that confirm the relay service, the one to ask for first; empty outside production.
+    """Returns the context names that the user may type to confirm starting dnet-tui's relay service in production.
 
-    The engine also counts as production if it is at the address of a docker context with that mark.
+    The prompt shows the first name. The result is empty unless the engine's context is marked as production, or another
+    docker context with the same address is.
     """
     marks = config.marks(spec)
     if marks.mark == "production":
@@ -80,7 +89,7 @@ def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
 
 
 def journal_problem(path: Path | None) -> str:
-    """Returns why the journal at ``path`` could not record the relay service; empty if it can."""
+    """Returns why dnet-tui's change journal at ``path`` is not writable; empty if it is."""
     from backends.change.run.journal import Journal
 
     try:
@@ -93,7 +102,12 @@ def journal_problem(path: Path | None) -> str:
 def journal_recorder(
     path: Path, context: str, snapshot: Callable[[], Snapshot], warn: Callable[[str], object]
 ) -> Callable[[RelayRecord], None]:
-    """Returns a ``RelayPolicy.record`` that writes to the journal at ``path``, and calls ``warn`` if that fails."""
+    """Returns a callback that logs what dnet-tui's relay service does, such as starting, to the change journal at
+    ``path``.
+
+    It is meant for ``RelayPolicy.record``. If the journal cannot be written, the callback calls ``warn`` with a
+    message.
+    """
 
     @functools.cache
     def journal() -> LinkJournal:

@@ -85,7 +85,7 @@ def day(when: float) -> str:
 
 
 def moment(when: float, now: float, *, seconds: bool = True) -> str:
-    """Formats a local time as ``14:32:07``, after its date unless that is today's: ``Nov 23 14:32:07``."""
+    """Formats a local time as ``14:32:07`` if it is today, otherwise as ``Nov 23 14:32:07``."""
     then = _to_datetime(when, None)
     text = then.time().isoformat("seconds" if seconds else "minutes")
     return text if then.date() == _to_datetime(now, None).date() else f"{day(when)} {text}"

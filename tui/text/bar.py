@@ -17,7 +17,7 @@ class BarItem(Struct, frozen=True):
     act: str = ""
     """Action for a click on the item, reported in ``Bar.Clicked``."""
     drop_order: int = 0
-    """Drop order when space runs out: 1 goes first; 0 is never dropped, only truncated."""
+    """The order in which items are hidden if the bar is too narrow: 1 first. An item with 0 is truncated instead."""
 
 
 class PlacedItem(Struct, frozen=True):

@@ -42,7 +42,10 @@ _SIMPLE = re.compile(r"[ -~\u2010-\u2027\u2190-\u21ff\u2500-\u25fc\u2605\u2713-\
 
 
 def is_simple(text: str) -> bool:
-    """Returns whether ``text`` is known to need no sanitizing, and to take one cell per character."""
+    """Returns whether ``text`` has only printable ASCII and the UI's own symbols.
+
+    Such text needs no sanitizing, and each character is one terminal column wide.
+    """
     return text.isprintable() if text.isascii() else _SIMPLE.fullmatch(text) is not None
 
 

@@ -154,13 +154,19 @@ def fit(row: str | Line, cells: int, align: Align = "l", truncate: Truncation = 
 
 
 def cut_line(row: Line, cells: int, truncate: Truncation = "r") -> Line:
-    """Returns ``row`` sanitized and truncated to at most ``cells``; ``…`` takes the style of the text it replaces."""
+    """Sanitizes a styled line, and truncates it to at most ``cells`` terminal columns.
+
+    The ``…`` that marks the cut takes the style of the text that it replaces.
+    """
     spans, size = _cleaned(row)
     return spans if size <= cells else _cut(spans, cells, truncate)
 
 
 def _cleaned(row: Line) -> tuple[Line, int]:
-    """Returns ``row`` sanitized, and its width. Every line on screen passes through here, often several times."""
+    """Returns a styled line with its control characters replaced, and its width in terminal columns.
+
+    This must be fast: it is called for every line on screen, often several times.
+    """
     whole = "".join([text for text, _ in row])
     if is_simple(whole):
         return tuple(row), len(whole)
@@ -272,7 +278,7 @@ def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
 
 
 def wrapped(text: str, cells: int, style: str = "", *, limit: int = 0) -> list[Line]:
-    """Wraps ``text`` as ``wrap`` does, and returns the rows in ``style``."""
+    """Wraps ``text`` to ``cells`` terminal columns like ``wrap``, and returns styled lines that all use ``style``."""
     return [((row, style),) for row in wrap(text, cells, limit=limit)]
 
 

@@ -85,7 +85,7 @@ _TONES: Final = {"ok": "ok", "check": "ok", "changing": "chg", "look": "warn", "
 
 
 def bullet(name: str) -> Span:
-    """Returns a symbol in its usual colour, and a space, to put in front of a message."""
+    """Returns a coloured symbol followed by a space, such as a red ``✗`` for ``fail``, to put in front of a message."""
     return (f"{sym(name)} ", _TONES.get(name, "muted"))
 
 
