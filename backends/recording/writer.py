@@ -74,7 +74,7 @@ class RecordingWriter:
         ``report`` is called with a message for the user whenever an unusable file is renamed to start a new one.
         """
         self.path, self._name, self._limits, self._report = path, name, limits, report
-        self._share = limits.size // 16
+        self._max_growth = limits.size // 16
         """Maximum bytes written between two key frames (full copies of the state): 1/16 of the size limit."""
         self._redacted = Redactor()
         self._lock: int | None = lock_recording(path)
@@ -117,13 +117,13 @@ class RecordingWriter:
         database = Database.for_writing(self.path, self._redacted(self._name), shared=True)
         try:
             database.pragma(
-                f"wal_autocheckpoint = {min(256, self._share // 4 // PAGE_SIZE + 1)}", "journal_size_limit = 0"
+                f"wal_autocheckpoint = {min(256, self._max_growth // 4 // PAGE_SIZE + 1)}", "journal_size_limit = 0"
             )
             with database.transaction():
                 self._time = max((at for (at,) in database.times(_LAST_TIME)), default=0)
                 self._recorded_events = set(map(identity, stored_events(database, 0, MAX_TIME, _REMEMBERED_EVENTS)))
             compaction.delete_oldest(database, 0, self._target_size)  # the limit may have been lowered
-            database.pragma(f"max_page_count = {(self._limits.size - 3 * self._share // 2) // PAGE_SIZE}")
+            database.pragma(f"max_page_count = {(self._limits.size - 3 * self._max_growth // 2) // PAGE_SIZE}")
             self._inode = _inode(self.path)
         except RecordingError:
             database.close()
@@ -138,7 +138,7 @@ class RecordingWriter:
         It is below the size limit, to leave room for new rows and for SQLite's write-ahead log, which grows by the
         amount of data that is deleted.
         """
-        return self._limits.size - 3 * self._share // 2 - min(2 * self._share, 16_000_000)
+        return self._limits.size - 3 * self._max_growth // 2 - min(2 * self._max_growth, 16_000_000)
 
     def write(
         self, at: float, snapshot: Snapshot, events: Iterable[Event] = (), alarms: Sequence[Alarm] | None = None
@@ -193,7 +193,7 @@ class RecordingWriter:
         return (
             time - self._key_frame > min(_KEY_FRAME_AFTER, self._limits.seconds * 1000 / 24)
             or self._changes_size > max(_KEY_FRAME_SIZE, self._key_frame_size)
-            or self._growth > self._share
+            or self._growth > self._max_growth
         )
 
     def _mappings(self, snapshot: Snapshot, alarms: Sequence[Alarm] | None) -> Iterator[tuple[str, Mapping[Any, Any]]]:
@@ -256,7 +256,7 @@ class RecordingWriter:
             database.query(_EXTEND_SPAN if self._in_span else "INSERT INTO spans VALUES (?1, ?1)", time)
         if not self._in_span:
             self._in_span, self._loads = True, {}
-        self._tidy(database)
+        self._prune(database)
 
     def _add_metrics(self, loads: Mapping[str, NodeLoad]) -> None:
         for node_id in sorted(loads.keys() | self._loads.keys()):
@@ -317,9 +317,9 @@ class RecordingWriter:
                 if self._unmerged_size > _MERGE_SIZE or self._time - self._merged_at > _MERGE_AFTER:
                     compaction.merge_fresh(self._database)
                     self._merged_at, self._unmerged_size = self._time, 0
-                    self._tidy(self._database)
+                    self._prune(self._database)
                 elif compaction.used_bytes(self._database) > self._target_size:
-                    self._tidy(self._database)
+                    self._prune(self._database)
 
     def _flush(self) -> None:
         if self._database is None or not self._in_span:
@@ -341,7 +341,7 @@ class RecordingWriter:
         with contextlib.closing(Database.for_reading(self.path)) as reader, reader.transaction():
             reader.times(_LAST_TIME)
 
-    def _tidy(self, database: Database) -> None:
+    def _prune(self, database: Database) -> None:
         compaction.delete_oldest(database, self._time - int(self._limits.seconds * 1000), self._target_size)
         compaction.thin(database, self._time)
 

@@ -67,7 +67,7 @@ class LogBuffer:
         self._times: list[float] = []
         """The timestamp by which each entry is sorted."""
         self._newest = float("-inf")
-        self._arranged = 0
+        self._sorted_count = 0
         """Number of entries at the start of the buffer that are already sorted by time."""
 
     def __len__(self) -> int:
@@ -147,7 +147,7 @@ class LogBuffer:
         A badly delayed line goes at the bottom, so that a user following the log does not miss it.
         """
         times, newest, before = self._times, self._newest, self._newest
-        in_order = self._arranged == len(times)
+        in_order = self._sorted_count == len(times)
         for line in lines:
             at = before if line.time is None else line.time
             if at < newest:
@@ -161,18 +161,18 @@ class LogBuffer:
             before = at
         self._newest = newest
         if in_order:
-            self._arranged = len(times)
+            self._sorted_count = len(times)
 
     def sort_by_time(self, *indices: int) -> tuple[int, ...]:
         """Sorts the log entries by timestamp, and returns the new index of each entry in ``indices``."""
-        times, sorted_count = self._times, self._arranged
+        times, sorted_count = self._times, self._sorted_count
         if sorted_count == len(times):
             return indices
         start = bisect_right(times, min(times[sorted_count:]), 0, sorted_count)
         order = sorted(range(start, len(times)), key=times.__getitem__)
         self._entries[start:] = [self._entries[at] for at in order]
         self._times[start:] = [times[at] for at in order]
-        self._arranged = len(times)
+        self._sorted_count = len(times)
         if self.search or self._shown is not None:
             self._refilter(start)
         moved = {old + self.first: new + self.first for new, old in enumerate(order, start)} if indices else {}
@@ -181,10 +181,10 @@ class LogBuffer:
     def add_note(self, text: str, style: str = "faint", at: float | None = None) -> LogNote:
         """Inserts a note, such as ``restarted``, after the newest log line or at time ``at``."""
         note = LogNote(text, style)
-        in_order = self._arranged == len(self._times)
+        in_order = self._sorted_count == len(self._times)
         self._times.append(self._newest if at is None else min(at, self._newest))
         if in_order and self._times[-1] == self._newest:
-            self._arranged = len(self._times)
+            self._sorted_count = len(self._times)
         self._add([note])
         self._trim()
         return note
@@ -201,7 +201,7 @@ class LogBuffer:
             evicted += 1
         del self._entries[:evicted], self._times[:evicted]
         self.first += evicted
-        self._arranged -= evicted
+        self._sorted_count -= evicted
         self.hits = [index for index in self.hits if index >= self.first]
         if self._shown is not None:
             self._shown = [index for index in self._shown if index >= self.first]
@@ -211,7 +211,7 @@ class LogBuffer:
         self.first += len(self._entries)
         self._entries.clear()
         self._times.clear()
-        self._arranged = self._bytes = self.dropped = 0
+        self._sorted_count = self._bytes = self.dropped = 0
         self.hits.clear()
         if self._shown is not None:
             self._shown = []

@@ -26,10 +26,10 @@ class SeenLines:
 
     def __init__(self, remembered: int = REMEMBERED) -> None:
         self._remembered = remembered
-        self._young: set[int] = set()
+        self._recent: set[int] = set()
         self._old: set[int] = set()
-        """Hashes of the older log lines, which are discarded when ``_young``, the set of recent hashes, fills up."""
-        self._turned: dict[str, float] = {}
+        """Hashes of the older log lines, which are discarded when ``_recent``, the set of recent hashes, fills up."""
+        self._at_rotation: dict[str, float] = {}
         """For each task or container, the time of its newest log line when the hash sets were last rotated."""
         self._forgotten: dict[str, float] = {}
         """For each task or container, the time up to which the hashes of its log lines have been discarded."""
@@ -49,11 +49,11 @@ class SeenLines:
                     self.first[source] = self.newest[source] = time
                 elif time > newest:
                     self.newest[source] = time
-                elif time <= self._forgotten.get(source, -inf) or digest in self._young or digest in self._old:
+                elif time <= self._forgotten.get(source, -inf) or digest in self._recent or digest in self._old:
                     continue
-                self._young.add(digest)
+                self._recent.add(digest)
             unseen.append(line)
-        if len(self._young) >= self._remembered:
-            self._old, self._young = self._young, set()
-            self._forgotten, self._turned = self._turned, dict(self.newest)
+        if len(self._recent) >= self._remembered:
+            self._old, self._recent = self._recent, set()
+            self._forgotten, self._at_rotation = self._at_rotation, dict(self.newest)
         return tuple(unseen)

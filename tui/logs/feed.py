@@ -42,7 +42,7 @@ OVERLAP = 1.0
 CONCURRENT_WINDOW = 10.0
 
 
-class _Replay:
+class _BacklogDetector:
     """Guesses from arrival times whether a log stream is still sending old lines (its backlog) or live ones."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
@@ -95,7 +95,7 @@ class LogFeed:
         self._name = f"{name}: " if name else ""
         self._outages = outages or Outages(cluster, buffer)
         self._seen = SeenLines()
-        self._past = _Replay(clock)
+        self._past = _BacklogDetector(clock)
         self._received = 0
         self._arrivals: deque[tuple[float, int]] = deque(maxlen=64)
         self._tasks: list[asyncio.Task[None]] = []
@@ -134,11 +134,11 @@ class LogFeed:
             work.append(self._explain())
             if self._options.follow:
                 work.append(self._monitor())
-        self._tasks = [asyncio.create_task(one, name=f"log {self._key.id[:12]}") for one in work]
+        self._tasks = [asyncio.create_task(job, name=f"log {self._key.id[:12]}") for job in work]
 
     def stop(self) -> None:
         """Stops reading; safe to call after the log has ended."""
-        for task in (*self._tasks, *(one for _, readers in self._unrelayed.values() for one in readers)):
+        for task in (*self._tasks, *(reader for _, readers in self._unrelayed.values() for reader in readers)):
             task.cancel()
 
     @property
@@ -235,7 +235,7 @@ class LogFeed:
         self._outages.connected(self)
         self.waiting = self.lost = False
         self.ended = ""
-        self._past = _Replay(self._clock)
+        self._past = _BacklogDetector(self._clock)
         self._on_change()
 
     def _end(self, why: str, *, marked: bool = False) -> None:
@@ -291,18 +291,18 @@ class LogFeed:
 
     async def _until(self, condition: Callable[[], bool], limit: float | None = None) -> None:
         """Waits up to ``limit`` seconds for ``condition``, rechecking it whenever tasks or containers change."""
-        met = asyncio.Event()
+        satisfied = asyncio.Event()
 
         def changed(changes: Changes) -> None:
             if changes.kinds & {Kind.TASK, Kind.CONTAINER} and condition():
-                met.set()
+                satisfied.set()
 
         stop = self._cluster.subscribe(changed)
         try:
             if not condition():
                 with suppress(TimeoutError):
                     async with asyncio.timeout(limit):
-                        await met.wait()
+                        await satisfied.wait()
         finally:
             stop()
 
@@ -456,7 +456,7 @@ class LogFeed:
                 options = self._options if at is None else replace(self._options, since=at - OVERLAP, tail=None)
                 async with engine.logs(Key(Kind.CONTAINER, task.container_id), options) as batches:
                     self._outages.mark_readable(task.node_id, direct=True)
-                    past = _Replay(self._clock)
+                    past = _BacklogDetector(self._clock)
                     async for batch in batches:
                         lines = (
                             LogLine(line.time, line.stream, line.text, task.id, task.node_id, line.nanos)

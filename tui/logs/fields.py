@@ -148,7 +148,7 @@ def reader(name: str) -> Callable[[str], str | None]:
     ``ERROR`` in a plain text line.
     """
     levels = name.lower() in LEVELS
-    names = tuple(one.lower() for one in LEVELS) if levels else (name.lower(),)
+    names = tuple(synonym.lower() for synonym in LEVELS) if levels else (name.lower(),)
     value_pattern = re.compile(rf'(?:"\s*:\s*|=)(?:{_TEXT}|([^\s",}}\]]+))')
 
     def find(text: str, lowered: str, name: str) -> re.Match[str] | None:

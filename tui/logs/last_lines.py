@@ -114,8 +114,8 @@ async def _read_tail(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) 
     try:
         async with asyncio.timeout(READ_TIMEOUT), log as batches:
             async for batch in batches:
-                lines += [one.text for one in batch.lines if one.stream != ENGINE]
-                engine_messages += [one.text for one in batch.lines if one.stream == ENGINE]
+                lines += [line.text for line in batch.lines if line.stream != ENGINE]
+                engine_messages += [line.text for line in batch.lines if line.stream == ENGINE]
     except TimeoutError:
         problem = "timed out reading its log"
     except NotFound:

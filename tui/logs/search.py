@@ -54,7 +54,7 @@ def search(text: str, *, typing: bool = False) -> Search:
     if not text:
         return Search()
     words = split(text)
-    fields = [found for word in words if (found := _FIELD.fullmatch(word))]
+    fields = [match for word in words if (match := _FIELD.fullmatch(word))]
     rest = " ".join(word for word in words if not _FIELD.fullmatch(word)) if fields else text
     tests: list[Callable[[str], bool]] = []
     marks: list[str] = []
@@ -63,7 +63,7 @@ def search(text: str, *, typing: bool = False) -> Search:
         pattern, problem = _expression(rest)
         tests.append(lambda line: pattern.search(line) is not None)
         marks.append(pattern.pattern)
-    for name, sign, value in (found.groups() for found in fields):
+    for name, sign, value in (match.groups() for match in fields):
         test, error = _field(name, sign, value, typing)
         problem = problem or error
         tests.append(test)

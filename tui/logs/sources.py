@@ -20,10 +20,10 @@ def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
         for key in keys:
             if key.kind is Kind.STACK:
                 stack = snapshot.stacks.get(key.id)
-                yield from (Key(Kind.SERVICE, one) for one in (stack.services if stack else ()))
+                yield from (Key(Kind.SERVICE, service_id) for service_id in (stack.services if stack else ()))
             elif key.kind is Kind.PROJECT:
                 project = projects(snapshot).get(key.id)
-                yield from (one.key for one in (project.containers if project else ()))
+                yield from (container.key for container in (project.containers if project else ()))
             else:
                 yield key
 
@@ -62,4 +62,4 @@ def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> di
 
     by_name = {replica(snapshot, source): source for source in sorted(sources, key=created)}
     # Sort slot 10 after slot 9.
-    return dict(sorted(by_name.items(), key=lambda one: (one[0].rpartition(".")[0], len(one[0]), one[0])))
+    return dict(sorted(by_name.items(), key=lambda item: (item[0].rpartition(".")[0], len(item[0]), item[0])))

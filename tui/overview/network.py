@@ -29,7 +29,7 @@ def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tu
         fullness = relations(s).fullness
         networks = sorted(networks, key=lambda n: (-fullness.get(n.id, -1.0), n.name))[: 2 * limit]
     uses = [(n, *address_use(n, s)) for n in networks]
-    uses.sort(key=lambda one: (-(one[1].used / one[1].size if one[1].size else -1.0), one[0].name))
+    uses.sort(key=lambda row: (-(row[1].used / row[1].size if row[1].size else -1.0), row[0].name))
     return uses[:limit]
 
 

@@ -61,7 +61,7 @@ def task_counts(ctx: RenderContext) -> Line:
     )
     states = Counter(task_state(task, ctx) for task in current)
     parts = [f"{number(states.pop('running', 0))} running"]
-    parts += [f"{number(count)} {word}" for word, count in sorted(states.items(), key=lambda i: (rank(i[0]), i[0]))]
+    parts += [f"{number(count)} {name}" for name, count in sorted(states.items(), key=lambda i: (rank(i[0]), i[0]))]
     return line(", ".join(parts))
 
 
@@ -184,7 +184,7 @@ def busiest_block(ctx: RenderContext, cells: int, count: int) -> Block:
 
     rows = [table_row(*(line((title, "muted")) for title in ("NAME", "NODE", "CPU", "MEMORY")))] if loads else []
     for row, load in nsmallest(count, loads, key=lambda pair: (-round(pair[1].cpu), pair[0].name)):
-        past = [one.cpu for one in ctx.history(row.container.id[:ID_LENGTH])]
+        past = [sample.cpu for sample in ctx.history(row.container.id[:ID_LENGTH])]
         graph = histogram(past, graph_cells, top=max([100.0, *past]))[0] if past and graph_cells >= 8 else ()
         node = line((s.node_name(row.container.node_id), "muted"))
         rows.append(table_row(line(row.name), node, cpu_line(load), memory_line(load), graph))
@@ -195,7 +195,7 @@ def node_counts(nodes: Iterable[Node]) -> str:
     """Counts nodes by state, such as ``6 active, 1 drained, 1 down``."""
     states = Counter("active" if node.takes_tasks else node_health(node).state for node in nodes)
     order = sorted(states.items(), key=lambda item: (item[0] != "active", rank(item[0]), item[0]))
-    return ", ".join(f"{count} {word}" for word, count in order)
+    return ", ".join(f"{count} {name}" for name, count in order)
 
 
 def services_block(ctx: RenderContext, cells: int, height: int) -> Block:

@@ -143,44 +143,44 @@ def frame(
     ``config`` holds the appearance settings from ``read_appearance``.
     """
     config = config or {}
-    ink = _SgrStyler(options, environ, config)
+    sgr = _SgrStyler(options, environ, config)
     plain = wants_ascii(environ, "yes" if options.ascii else _SWITCH.get(config.get("ascii", "").lower(), "auto"))
     heavy, thin, cut = ("=", "-", "~") if plain else ("━", "─", "…")
     dot = "~" if heavy == "=" else "◐"
     roomy = height >= 15
     view = options.view or "overview"
 
-    out = ["\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h", ink("bg", "text"), "\x1b[2J\x1b[H"]
+    out = ["\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h", sgr("bg", "text"), "\x1b[2J\x1b[H"]
     head, status = _context(options, environ), f"{dot} {'opening' if options.replay else 'connecting'} "
-    out.append(_row(1, width, ink("surf", "text")))
-    out += [" ", ink("surf", "accent", bold=True), "dnet", ink("surf", "text"), "  "]
+    out.append(_row(1, width, sgr("surf", "text")))
+    out += [" ", sgr("surf", "accent", bold=True), "dnet", sgr("surf", "text"), "  "]
     for text, token in head:
-        out += [ink("surf", token, bold=token == "strong"), text]
-    out += [f"\x1b[1;{max(1, width - len(status) + 1)}H", ink("surf", "chg"), dot, ink("surf", "text"), status[1:]]
+        out += [sgr("surf", token, bold=token == "strong"), text]
+    out += [f"\x1b[1;{max(1, width - len(status) + 1)}H", sgr("surf", "chg"), dot, sgr("surf", "text"), status[1:]]
     line = 2
     if roomy:
-        out.append(_row(2, width, ink("surf", "muted")))
-        for _, key, word, active in tabs.tab_labels(view, width):
+        out.append(_row(2, width, sgr("surf", "muted")))
+        for _, key, label, active in tabs.tab_labels(view, width):
             if active:
-                out += [ink("accent", "onaccent", bold=True), f" {key} {word} "]
+                out += [sgr("accent", "onaccent", bold=True), f" {key} {label} "]
             else:
                 out += [
-                    ink("surf", "faint"),
+                    sgr("surf", "faint"),
                     f" {key}",
-                    ink("surf", "muted"),
-                    f" {word.replace('…', cut)}" + " " * (key != "0"),
+                    sgr("surf", "muted"),
+                    f" {label.replace('…', cut)}" + " " * (key != "0"),
                 ]
             if width >= 120 and key != "0":
-                out += [ink("surf", "muted"), " "]
+                out += [sgr("surf", "muted"), " "]
         line = 3
     name = tabs.title(view)
-    out += [f"\x1b[{line};1H", ink("bg", "accent"), heavy * 2, ink("bg", "strong", bold=True), f" {name} "]
-    out += [ink("bg", "accent"), heavy * max(0, width - len(name) - 4)]
-    out += [ink("bg", "line")]
+    out += [f"\x1b[{line};1H", sgr("bg", "accent"), heavy * 2, sgr("bg", "strong", bold=True), f" {name} "]
+    out += [sgr("bg", "accent"), heavy * max(0, width - len(name) - 4)]
+    out += [sgr("bg", "line")]
     for row, length in enumerate((14, 11, 9, 16, 12, 10, 13)):
         if line + 2 + row < height:
             out.append(f"\x1b[{line + 2 + row};3H" + thin * min(length, max(0, width - 4)))
-    out.append(_row(height, width, ink("surf", "muted")))
+    out.append(_row(height, width, sgr("surf", "muted")))
     help_ = ": command  ? help "
     out += [f"\x1b[{height};{max(1, width - len(help_) + 1)}H", help_[:width]]
     return "".join(out)

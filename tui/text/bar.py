@@ -37,7 +37,7 @@ def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -
     sizes = {id(item): line_width(item.row) for item in (*left, *right)}
     visible = [*left, *right]
     for item in sorted((item for item in visible if item.drop_order), key=lambda item: item.drop_order):
-        if sum([sizes[id(one)] for one in visible]) <= width:
+        if sum([sizes[id(other)] for other in visible]) <= width:
             break
         visible.remove(item)
     rights = [item for item in right if item in visible]

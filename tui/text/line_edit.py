@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 def is_printable(text: str) -> bool:
     """Returns whether every character is printable or a space of any kind (``alt+space`` types a no-break space)."""
-    return text.isprintable() or all(one.isprintable() or unicodedata.category(one) == "Zs" for one in text)
+    return text.isprintable() or all(char.isprintable() or unicodedata.category(char) == "Zs" for char in text)
 
 
 class LineEdit(Struct, frozen=True):
