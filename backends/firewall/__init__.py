@@ -1,1 +1,1 @@
-"""Firewall rules: which one drops a packet, which tool owns it, and the command that fixes it."""
+"""Analyzes firewall rules: finds the rule that drops a packet, the tool that manages it, and a command to fix it."""

@@ -1,4 +1,4 @@
-"""Writes a rule that admits some traffic in the syntax of each firewall tool."""
+"""Builds firewall rules that allow given traffic, in the syntax of iptables, nft, ufw and firewalld."""
 
 from __future__ import annotations
 
@@ -9,19 +9,22 @@ from backends.swarm_ports import split_port
 
 
 class Opening(NamedTuple):
-    """Traffic to admit. An empty address, or a port of 0, stands for any."""
+    """Traffic that a firewall rule should allow. An empty address, or a port of 0, means "any"."""
 
     protocol: str
-    """``tcp``, ``udp``, ``sctp``, ``esp``, ``icmp`` or ``arp``.
+    """``tcp``, ``udp``, ``sctp``, ``esp``, ``icmp``, ``arp``, or one of two special values.
 
-    ``established`` stands for the replies of all connections, and ``discovery`` for IPv6 neighbour discovery.
+    ``established`` means packets of any established connection, and ``discovery`` means IPv6 neighbour discovery.
     """
     source: str = ""
     destination: str = ""
     port: int = 0
     source_port: int = 0
     original_port: int = 0
-    """The port before DNAT. If it is set, iptables and nft rules test it instead of the destination."""
+    """The destination port before DNAT.
+
+    If set, iptables and nft rules match on this port instead of on ``destination`` and ``port``.
+    """
 
     @property
     def is_ipv6(self) -> bool:
@@ -34,13 +37,13 @@ class Opening(NamedTuple):
 
 
 def swarm_opening(name: str, source: str = "", destination: str = "") -> Opening:
-    """``name`` is that of a swarm port, such as ``7946 tcp`` or ``ESP``."""
+    """Returns the traffic to allow for one of Swarm's ports, given by a name such as ``7946 tcp`` or ``ESP``."""
     port, protocol = split_port(name)
     return Opening(protocol or "esp", source, destination, port)
 
 
 def _given(*pairs: tuple[str, str | int]) -> list[str]:
-    """Returns the words of those (keywords, value) pairs that have a value."""
+    """Flattens (option, value) pairs into command arguments, skipping pairs whose value is empty or 0."""
     return [word for keywords, value in pairs if value for word in (*keywords.split(), str(value))]
 
 
@@ -72,7 +75,7 @@ def nft_rule(opening: Opening) -> list[str]:
 
 
 def ufw_allow(opening: Opening, hook: str = "input", *, first: bool = False) -> str:
-    """With ``first``, the rule precedes the user's other rules."""
+    """Returns the ``ufw allow`` command for the given traffic. With ``first``, the rule goes before existing rules."""
     verb = ["route"] * (hook == "forward") + ["prepend"] * first + ["allow"] + ["out"] * (hook == "output")
     source = _given(("from", opening.source), ("port", opening.source_port if opening.source else 0))
     destination = _given(("to", opening.destination or "any"), ("port", opening.port))
@@ -80,7 +83,10 @@ def ufw_allow(opening: Opening, hook: str = "input", *, first: bool = False) -> 
 
 
 def rich_rule(opening: Opening, *, first: bool = False) -> str:
-    """Returns firewalld's option that adds the rule. With ``first``, it precedes the rules that deny."""
+    """Returns the ``--add-rich-rule`` option that makes firewalld allow the given traffic.
+
+    With ``first``, the rule gets the highest priority, so that it overrides deny rules.
+    """
     words = ["--add-rich-rule=rule", *["priority=-32768"] * first]
     words += [f"family={'ipv6' if opening.is_ipv6 else 'ipv4'}"] * bool(opening.source or opening.destination)
     words += [f"source address={opening.source}"] * bool(opening.source)
@@ -91,14 +97,17 @@ def rich_rule(opening: Opening, *, first: bool = False) -> str:
 
 
 def firewall_cmd(*options: str) -> list[str]:
-    """Returns the commands that change firewalld now and permanently. A reload would discard its runtime rules."""
+    """Returns two ``firewall-cmd`` commands with ``options``: one for the runtime and one for the permanent config.
+
+    This avoids a reload, which would discard existing runtime rules.
+    """
     return [command_line("firewall-cmd", *options), command_line("firewall-cmd --permanent", *options)]
 
 
 def admit(manager: str, opening: Opening) -> list[str]:
-    """Returns the commands that admit incoming traffic on a machine whose rules could not be read.
+    """Returns the commands that allow incoming traffic on a machine whose firewall rules could not be read.
 
-    ``manager`` is ``ufw``, ``firewalld`` or empty.
+    ``manager`` is ``ufw``, ``firewalld``, or empty for plain iptables.
     """
     if manager == "firewalld":
         return firewall_cmd(rich_rule(opening))

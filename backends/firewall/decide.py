@@ -1,4 +1,4 @@
-"""Decides which firewall rule blocks a packet, and how to get the packet past it."""
+"""Determines which firewall rule blocks a packet, and which commands would let the packet through."""
 
 from __future__ import annotations
 
@@ -20,45 +20,51 @@ class FirewallOutcome(StrEnum):
     """What a firewall does with a packet."""
 
     BLOCKS = "blocks"
-    """Certain from the rules, or a rule may match and its counter rose."""
+    """A drop or reject rule certainly matches the packet, or may match and its counter increased during the test."""
     MAY_BLOCK = "may-block"
-    """It depends on a match that cannot be evaluated, such as a rate limit, and counters do not rule it out."""
+    """A drop or reject rule may match, but has a condition that cannot be evaluated, such as a rate limit.
+
+    The rule's packet counter neither confirms a match nor rules it out.
+    """
     ACCEPTS = "accepts"
     UNKNOWN = "unknown"
-    """Nothing blocks in what was read, but something was not read."""
+    """None of the rules that were read blocks the packet, but some rules could not be read."""
 
 
 @dataclass(frozen=True, slots=True)
 class Decision:
     outcome: FirewallOutcome
     action: str = ""
-    """``drops`` or ``rejects``; in ``rewrite``, ``rewrites``."""
+    """What the rule does, as a verb for messages: ``drops``, ``rejects``, or ``rewrites`` for a NAT rule."""
     owner: str = ""
-    """``firewalld``, ``ufw``, ``Docker``, ``nftables``, ``iptables``, ``iptables-legacy``, ``ebtables``…"""
+    """The tool that manages the rule, such as ``firewalld``, ``ufw``, ``Docker``, ``nftables`` or ``iptables``."""
     rule: str = ""
-    """The table, the chain, and the rule or policy."""
+    """The responsible rule as text, such as ``table filter, chain INPUT: policy DROP``."""
     fix: str = ""
-    """Shell commands, joined by ``;``, for this rule and any later one that blocks the packet or its reply.
+    """Shell commands, joined by ``;``, that let the packet through; empty if there is no safe fix.
 
-    Empty if none is safe.
+    They cover this rule, and any later rule that would block the packet or its reply.
     """
     note: str = ""
-    """Advice on the fix. For ``UNKNOWN``, what was not read."""
+    """Advice to show with the fix. If the outcome is ``UNKNOWN``, says which rules could not be read."""
     packets: int = 0
-    """How far the rule's counter rose."""
+    """The increase of the rule's packet counter during the test."""
     rewritten: tuple[str, int] | None = None
     """The destination after DNAT or REDIRECT."""
     rewrite: Decision | None = None
-    """The NAT rule that applied. Its fix removes it."""
+    """The NAT rule that matched the packet, if any. Its ``fix`` is the command that deletes that rule."""
     altered: Decision | None = None
-    """A rule that lets the packet leave with a TTL of 1, or that exempts it from NAT. Its fix removes it."""
+    """A rule that lowers the packet's TTL to 1 or less, or a NOTRACK rule that makes the packet skip NAT.
+
+    Its ``fix`` is the command that deletes that rule.
+    """
     is_idle: bool = False
-    """True if the rule has a counter, and it stood still."""
+    """True if the rule has a packet counter that did not increase during the test."""
     mark: int | None = None
     """The firewall mark that the rules give the packet; ``None`` if it is not known."""
 
     def evidence(self, node: str) -> tuple[str, ...]:
-        """Returns the rule and the note as lines for a report on the node named ``node``."""
+        """Returns report lines that name the blocking firewall rule and give advice. ``node`` is the node's name."""
         verb = self.action if self.outcome is FirewallOutcome.BLOCKS else f"may {self.action.removesuffix('s')}"
         if not self.rule:
             return (f"on {node}, {self.note}",) if self.note else ()
@@ -66,7 +72,10 @@ class Decision:
 
 
 def decide(rules: responses.Rules, packet: FirewallPacket, before: responses.Rules | None = None) -> Decision:
-    """Walks ``packet`` through ``rules``. ``before`` holds the same rules, read before the packet was sent."""
+    """Returns what the firewall ``rules`` do with ``packet``.
+
+    ``before`` holds the same rules as read before the packet was sent, so that their packet counters can be compared.
+    """
     return decide_all(rules, [packet], before)
 
 
@@ -76,19 +85,20 @@ def decide_all(
     before: responses.Rules | None = None,
     similar: Iterable[FirewallPacket] = (),
 ) -> Decision:
-    """Returns the decision for the first of ``packets`` that is blocked, with a fix for all of them.
+    """Returns what the firewall ``rules`` do with ``packets``: the first blocking rule, and a fix that allows them all.
 
-    The fix also admits those of ``similar`` that the same rules block.
+    The fix also allows any packets in ``similar`` that are blocked by the same rules. ``before`` is an earlier reading
+    of the rules, for comparing packet counters.
     """
     chains = parse(rules)
     rises = counter_rises(chains, parse(before)) if before is not None else {}
     walks = [PacketWalk(chains, packet, rises) for packet in packets]
     blocked = [walk for walk in walks if any(hit.is_certain for hit in walk.drops)]
     doubtful = [hit for walk in walks for hit in walk.drops]
-    # Only a packet on a bridge meets the rules of ebtables.
+    # ebtables rules apply only to packets that cross a bridge.
     is_bridged = any(one.traversal is Traversal.BRIDGE or one.in_port or one.out_port for one in packets)
     unread = [text for text in rules.unread if is_bridged or "ebtables" not in text]
-    unread += ["the rest of a very long chain"] * any(not walk.is_complete for walk in walks)
+    unread += ["the remaining rules (too many to evaluate)"] * any(not walk.is_complete for walk in walks)
     if blocked:
         hits = [hit for walk in blocked for hit in _obstacles(chains, walk)]
         culprits = {hit.rule for hit in hits if not deletes(hit)}
@@ -121,13 +131,13 @@ def _is_dockers(hit: RuleHit) -> bool:
 
 
 def _bypasses_nat(chains: Sequence[Chain], walk: PacketWalk) -> RuleHit | None:
-    """Returns the NOTRACK rule without which the packet would be translated."""
+    """Returns the NOTRACK rule that makes a packet skip a NAT rule that would otherwise match it, if there is one."""
     is_due = walk.notrack is not None and PacketWalk(chains, walk.packet, {}, always_track=True).translations
     return walk.notrack if is_due else None
 
 
 def _drops(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
-    """Returns the rules that certainly block the packet of ``walk``."""
+    """Returns the firewall rules that certainly drop or reject the packet that ``walk`` has evaluated."""
     hits = [hit for hit in walk.drops if hit.is_certain]
     if walk.notrack is None:
         return hits
@@ -136,7 +146,10 @@ def _drops(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
 
 
 def _obstacles(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
-    """Returns the rules that block a packet, and those that would then block its reply. VXLAN and ESP get none."""
+    """Returns the firewall rules that block a packet, followed by those that would block its reply.
+
+    The reply is not checked for VXLAN and ESP packets, since they have none.
+    """
     packet = walk.packet
     if packet.is_reply or packet.protocol == "esp" or packet.is_one_way:
         return _drops(chains, walk)
@@ -144,7 +157,10 @@ def _obstacles(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
 
 
 def _neighbour_lookups(packet: FirewallPacket) -> Iterator[FirewallPacket]:
-    """Yields the ARP or neighbour discovery packets without which ``packet`` stops once the cached entries expire."""
+    """Yields the ARP or IPv6 neighbour discovery packets that are needed to deliver ``packet``.
+
+    A firewall must allow these too, or traffic stops as soon as the cached neighbour entries expire.
+    """
     if packet.traversal is Traversal.FORWARD:
         return  # they are not routed
     is_ipv6 = ":" in packet.source + packet.destination
@@ -156,10 +172,10 @@ def _neighbour_lookups(packet: FirewallPacket) -> Iterator[FirewallPacket]:
 def _decision(
     outcome: FirewallOutcome, hits: Sequence[RuleHit], rules: responses.Rules, rises: dict[FirewallRule, int]
 ) -> Decision:
-    """Describes the first of ``hits``, with the commands for all."""
+    """Builds a ``Decision`` that names the first firewall rule in ``hits``, with fix commands for all of the rules."""
     first, remedies = hits[0], [remedy(hit, rules) for hit in hits]
     lines: dict[tuple[str, FirewallRule | None], None] = {}
-    # A reload of firewalld would undo earlier commands.
+    # firewalld's commands go first, because a reload of firewalld would undo the other commands.
     for hit, its_remedy in sorted(zip(hits, remedies, strict=True), key=lambda pair: pair[1].owner != FIREWALLD):
         # iptables -D deletes only one of several equal rules.
         lines |= {(line, hit.rule if " -D " in line else None): None for line in its_remedy.commands}

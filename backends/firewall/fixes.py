@@ -1,4 +1,4 @@
-"""Builds the commands that get a packet past a rule, for the tool that owns the rule."""
+"""Builds the commands that stop a firewall rule from blocking a packet, using the tool that manages the rule."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ from backends.firewall.walk import RuleHit, nat_target
 from backends.probe.responses import Rules
 from backends.quoting import command_line, join
 
-#: nft parses its arguments again, so a name must not hold its syntax.
+#: Table and chain names that are safe in a command. nft parses its arguments, so other names could inject nft syntax.
 _NFT_NAME = re.compile(r"[A-Za-z_][\w./-]*", re.ASCII)
-#: The policy that is created for forwarded traffic, which the rules of a zone do not cover.
+#: Name of the firewalld policy that a fix creates for forwarded traffic, since zone rules do not apply to it.
 _POLICY = "allow-forward"
 
 
@@ -40,7 +40,7 @@ class RuleFix(NamedTuple):
 
 
 def remedy(hit: RuleHit, rules: Rules) -> RuleFix:
-    """Returns the fix for a rule that drops, translates or alters a packet."""
+    """Returns the commands and advice that stop a firewall rule from dropping, redirecting or altering a packet."""
     owner, opening = owner_of(hit.chain, hit.rule), _opening(hit, rules.container_subnets)
     file = _ufw_file(hit, rules.ufw)
     if file or owner == UFW:
@@ -51,21 +51,22 @@ def remedy(hit: RuleHit, rules: Rules) -> RuleFix:
         fix = _firewalld(hit, opening) if owner == FIREWALLD else _plain(hit, opening)
     address = opening.destination
     if any(within(address, subnet) for subnet in rules.container_subnets) and address in " ".join(fix.commands):
-        stale = f"the rule names {address}: give that container a fixed address, or it changes when it is replaced"
+        stale = f"the new rule uses {address}, which may change when the container is replaced: give it a static IP"
         return fix if deletes(hit) else fix._replace(note="; ".join(filter(None, (stale, fix.note))))
     return fix
 
 
 def deletes(hit: RuleHit) -> bool:
-    """Returns whether the fix deletes the rule, instead of adding an exception to it."""
+    """Returns whether the fix for a firewall rule is to delete it, rather than to add an accept rule before it."""
     is_drop = hit.rule.effect in (RuleEffect.DROP, RuleEffect.REJECT)
     return not is_drop or (is_narrow(hit.chain, hit.rule) and not hit.is_innocent)
 
 
 def _opening(hit: RuleHit, container_subnets: Sequence[str]) -> Opening:
-    """Returns the least traffic to admit that survives a container's replacement.
+    """Returns the traffic that a new accept rule must match to let a blocked packet through.
 
-    The namespace's own address is left open.
+    The match is as narrow as possible, but avoids container addresses where it can, because they change when a
+    container is replaced. The local address of incoming or outgoing traffic is left unspecified.
     """
     packet = hit.packet
     if packet.is_discovery:
@@ -74,11 +75,11 @@ def _opening(hit: RuleHit, container_subnets: Sequence[str]) -> Opening:
         return Opening("established")
     source = "" if packet.traversal is Traversal.OUTPUT else packet.source
     destination = "" if packet.traversal is Traversal.INPUT else packet.destination
-    # Docker gives the address to any container of the network, unless other rules show that addresses are fixed.
+    # Container addresses change, so allow the whole subnet, unless existing rules suggest that addresses are static.
     hosts = [value for chain in hit.visited for rule in chain.rules for value in rule.values("saddr")]
     for subnet in container_subnets:
         if within(source, subnet) and not any(within(host, subnet) for host in hosts):
-            # As a destination for outsiders, a subnet would expose the ports that are not published.
+            # Widen the destination only within the subnet, or external clients could reach unpublished ports.
             source, destination = subnet, subnet if within(destination, subnet) else destination
     if packet.protocol not in ("tcp", "udp"):
         return Opening(packet.protocol, source, destination)
@@ -89,7 +90,11 @@ def _opening(hit: RuleHit, container_subnets: Sequence[str]) -> Opening:
 
 
 def _edit(chain: Chain, verb: str, *words: str) -> str:
-    """Returns the command that applies ``verb``, ``insert`` or ``delete``, to a chain; empty if it is not safe."""
+    """Returns the nft or iptables command that inserts a rule into ``chain``, or deletes a rule from it.
+
+    ``verb`` is ``insert`` or ``delete``, and ``words`` are the rule's arguments. Returns an empty string if the names
+    or arguments could be used to inject commands.
+    """
     if chain.program == "nft":
         is_safe = _NFT_NAME.fullmatch(chain.table) and _NFT_NAME.fullmatch(chain.name)
         return command_line("nft", verb, "rule", chain.family, chain.table, chain.name, *words) if is_safe else ""
@@ -102,7 +107,7 @@ def _edit(chain: Chain, verb: str, *words: str) -> str:
 
 
 def delete_command(chain: Chain, rule: FirewallRule) -> str:
-    """Returns the command that deletes a rule from the kernel; empty if there is none."""
+    """Returns the nft or iptables command that deletes a firewall rule; empty if no safe command can be built."""
     if chain.program != "nft":
         return _edit(chain, "delete", *iptables.words(rule.text))
     command = _edit(chain, "delete", "handle", rule.handle) if rule.handle and not rule.from_map else ""
@@ -113,12 +118,15 @@ def delete_command(chain: Chain, rule: FirewallRule) -> str:
 
 
 def insert_words(chain: Chain, *words: str) -> str:
-    """Returns the command that inserts a rule, given in the syntax of the chain's program, at the chain's top."""
+    """Returns the command that inserts a rule at the top of ``chain``. ``words`` are its nft or iptables arguments."""
     return _edit(chain, "insert", *words)
 
 
 def insert_command(chain: Chain, opening: Opening) -> str:
-    """Returns the command that admits traffic at the top of a chain. An accept in another table would not help."""
+    """Returns the command that inserts an accept rule for the given traffic at the top of ``chain``.
+
+    The rule must be in the table that drops the traffic: an accept in another table does not override a drop.
+    """
     if chain.program == "nft" and opening.protocol == "arp" and chain.family != "arp":
         return insert_words(chain, "ether", "type", "arp", "accept")
     if chain.program == "nft":
@@ -161,7 +169,10 @@ def _plain(hit: RuleHit, opening: Opening) -> RuleFix:
 
 
 def _is_written_in(text: str, chain: Chain, rule: FirewallRule) -> bool:
-    """Returns whether ``text``, in the format of ``iptables-restore``, has a rule. iptables reorders its options."""
+    """Returns whether ``text``, a file in ``iptables-restore`` format, contains a rule equivalent to ``rule``.
+
+    The rules are compared after parsing, because iptables reorders a rule's options.
+    """
 
     def meaning(firewall_rule: FirewallRule) -> object:
         matches = {match._replace(elements=tuple(sorted(match.elements))) for match in firewall_rule.matches}
@@ -172,7 +183,10 @@ def _is_written_in(text: str, chain: Chain, rule: FirewallRule) -> bool:
 
 
 def _ufw_file(hit: RuleHit, files: Mapping[str, str]) -> str:
-    """Returns the name of the hand-edited file from which ufw loads a rule; empty if there is none."""
+    """Returns the file in ``/etc/ufw`` that defines a rule, such as ``before.rules``; empty if there is none.
+
+    Only the ``before`` and ``after`` files, which administrators edit by hand, are searched.
+    """
     suffix = {"ip": ".rules", "ip6": "6.rules"}.get(hit.chain.family)
     if suffix is None or hit.chain.program == "nft" or not hit.rule.text:
         return ""
@@ -181,14 +195,18 @@ def _ufw_file(hit: RuleHit, files: Mapping[str, str]) -> str:
 
 
 def _ufw(hit: RuleHit, opening: Opening, files: Mapping[str, str], file: str) -> RuleFix:
-    """``file`` is the result of ``_ufw_file``."""
+    """Returns the fix for a rule that ufw manages.
+
+    ``files`` holds the contents of ufw's rule files. ``file`` names the hand-edited file that defines the rule, such as
+    ``before.rules``, or is empty.
+    """
     chain, user_rules = hit.chain, files.get("user.rules", "") + files.get("user6.rules", "")
     is_users = "-user-" in chain.name
     if is_users and deletes(hit) and not file:
         command = _ufw_delete(chain, hit.rule, user_rules)
         if command or user_rules:  # else it is unknown whether ufw wrote the rule
             return RuleFix(UFW, (command,)) if command else _plain(hit, opening)
-    # A rule of the user helps if the packet passes those first.
+    # "ufw allow" helps only if the packet reaches ufw's user chains before it is dropped.
     is_late = not hit.rule.text or any(re.match("ufw6?-user-", one.name) for one in hit.visited)
     if is_late and opening.protocol in ("tcp", "udp", "esp") and (file or is_users or not deletes(hit)):
         command = commands.ufw_allow(opening, hit.visited[0].hook, first=is_users)
@@ -199,7 +217,7 @@ def _ufw(hit: RuleHit, opening: Opening, files: Mapping[str, str], file: str) ->
 
 
 def _ufw_delete(chain: Chain, rule: FirewallRule, ufw_rules: str) -> str:
-    """Returns the command that deletes the ufw rule from which ``rule`` was made; empty if there is none."""
+    """Returns the ``ufw delete`` command for the ufw rule that generated the iptables ``rule``; empty if not found."""
     for header, body in re.findall(r"(?m)^### tuple ### (.*)\n((?:-A .*\n)+)", ufw_rules):
         fields = header.partition(" comment=")[0].split()
         if len(fields) not in (7, 9) or not _is_written_in(body, chain, rule):
@@ -219,7 +237,10 @@ def _ufw_delete(chain: Chain, rule: FirewallRule, ufw_rules: str) -> str:
 
 
 def zone_option(chains: tuple[Chain, ...]) -> str:
-    """Returns the ``--zone`` option for the zone that a packet has entered; empty if there is none."""
+    """Returns the ``--zone=NAME`` option for the firewalld zone that handles a packet; empty if there is none.
+
+    ``chains`` are the firewall chains that the packet has passed through.
+    """
     # With iptables, the chains of policies are named like those of zones. Only a zone is entered from ``…_ZONES``.
     zones = [after for chain, after in pairwise(chains) if "_ZONES" in chain.name]
     for chain in reversed((*chains, *zones)):
@@ -251,7 +272,7 @@ def _firewalld(hit: RuleHit, opening: Opening) -> RuleFix:
     ):
         return RuleFix(FIREWALLD, note=listing)
     if hook != "forward" or is_policy:
-        note = f"this overrides a rule that denies: {listing}" if is_explicit else ""
+        note = f"this overrides a deny rule: {listing}" if is_explicit else ""
         return RuleFix(
             FIREWALLD, tuple(commands.firewall_cmd(where, commands.rich_rule(opening, first=is_explicit))), note
         )
@@ -262,7 +283,10 @@ def _firewalld(hit: RuleHit, opening: Opening) -> RuleFix:
 
 
 def _forward_policy(hit: RuleHit, opening: Opening) -> RuleFix:
-    """Admits forwarded traffic in a policy of its own. firewalld loads a new policy only at a reload."""
+    """Returns the commands that allow forwarded traffic in firewalld, using a dedicated policy object.
+
+    The policy is created if it does not exist. A new policy takes effect only when firewalld is reloaded.
+    """
     policy, rule = f"--policy={_POLICY}", commands.rich_rule(opening)
     if any(name.endswith(f"policy_{_POLICY}") for name in hit.chain.siblings):
         return RuleFix(FIREWALLD, tuple(commands.firewall_cmd(policy, rule)))
@@ -276,5 +300,8 @@ def _forward_policy(hit: RuleHit, opening: Opening) -> RuleFix:
     if hit.chain.is_locked:
         note = "a new policy needs a reload, which discards runtime rules; restart Docker if its rules are then missing"
         return RuleFix(FIREWALLD, (*lines, "firewall-cmd --reload"), note)
-    note = "the last command stands in for the policy until firewalld is reloaded, which can remove Docker's rules"
+    note = (
+        "the new policy takes effect only after a firewalld reload, which can remove Docker's rules; "
+        "until then, the last command allows the traffic"
+    )
     return RuleFix(FIREWALLD, (*lines, insert_command(hit.visited[0], opening)), note)

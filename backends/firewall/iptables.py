@@ -21,7 +21,7 @@ _EFFECTS = {
     },
     **{"TARPIT": RuleEffect.DROP, "NFQUEUE": RuleEffect.DROP, "MASQUERADE": RuleEffect.SNAT},
 }
-#: Options whose value is a list of alternatives, by the key that they test.
+#: Options whose value is a list of alternatives, by the packet property that they test.
 _OPTIONS = {
     "saddr": "-s --src-range --ip-src --ip6-src --arp-ip-src",
     "daddr": "-d --dst-range --ip-dst --ip6-dst --arp-ip-dst",
@@ -60,12 +60,15 @@ _IGNORED = frozenset({"--comment", "--h-length", "--h-type", "--log", "--log-lev
 
 
 def words(text: str) -> list[str]:
-    """Splits a rule into the arguments of its command."""
+    """Splits a rule from ``iptables-save`` into command-line arguments, removing quotes and escapes."""
     return [plain or re.sub(r"\\(.)", r"\1", quoted) for quoted, plain in _WORD.findall(text)]
 
 
 def parse(program: str, saved: str, ipsets: Mapping[str, str]) -> Iterator[Chain]:
-    """Yields the chains in ``saved``. A chain is complete only when the iterator is exhausted."""
+    """Yields the chains in ``saved``, the output of ``iptables-save``.
+
+    Rules are added to a chain after it is yielded, so exhaust the iterator before using the chains.
+    """
     family, table = _FAMILIES.get(program.partition("-")[0], "ip"), ""
     chains: dict[str, Chain] = {}
     for line in _LINE.findall(saved):
@@ -161,7 +164,10 @@ def _match(option: str, values: list[str], negated: bool, family: str, ipsets: M
 
 
 def _ipset(saved: str, sides: list[str]) -> RuleMatch:
-    """Returns the match for a set, given as ``ipset save`` prints it. ``sides`` are ``src`` or ``dst``."""
+    """Converts an ipset, as printed by ``ipset save``, into a condition on a packet's addresses and ports.
+
+    ``sides`` are the ``src`` and ``dst`` flags of the rule's ``--match-set`` option.
+    """
     header, *lines = saved.splitlines() or [""]
     kind = re.match(r"create \S+ (?:hash|bitmap):(\S+)", header)
     parts = kind[1].split(",") if kind else []

@@ -1,4 +1,4 @@
-"""Evaluates the matches of a rule for a packet. A result of ``None`` means that it cannot be told."""
+"""Evaluates whether a firewall rule's conditions match a packet. Results are True, False, or ``None`` for unknown."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import TypeAlias
 from backends.firewall.packet import FirewallPacket, Traversal
 from backends.firewall.ruleset import OPAQUE, FirewallRule, RuleMatch, tcp_flags
 
-#: A property of a packet: an address, the numbers it may be, an interface, all its names, or the names known to apply
-#: or not. ``None`` if it is unknown.
+#: The value of a packet property that rules can test: an IP address; a range of possible numbers; an interface name;
+#: a set of synonyms, such as "tcp" and "6"; or a mapping that says which names apply. ``None`` if it is unknown.
 PacketFact: TypeAlias = IPv4Address | IPv6Address | range | str | frozenset[str] | Mapping[str, bool | None] | None
-#: Linux's default for the ports that clients get.
+#: Linux's default range of ephemeral ports.
 _EPHEMERAL = range(32768, 61000)
 _PROTOCOLS = {"tcp": "tcp 6", "udp": "udp 17", "esp": "esp 50", "icmp": "icmp 1", "icmp6": "icmpv6 ipv6-icmp 58"}
 _ETHERTYPES = {"ip": "ip ipv4 0x0800 0x800", "ip6": "ip6 ipv6 0x86dd", "arp": "arp 0x0806 0x806"}
@@ -45,20 +45,31 @@ def within(address: str, subnet: str) -> bool:
 
 
 def _address_type(packet: FirewallPacket, address: str, *, is_own: bool) -> PacketFact:
-    """``is_own`` says whether the way of the packet implies that the address is local."""
+    """Returns which address types (as in iptables' ``addrtype`` match) apply to one of a packet's addresses.
+
+    Set ``is_own`` if the packet's direction implies a local address, as for the source of an outgoing packet. It is
+    used only if the local addresses are unknown.
+    """
     is_local = address in packet.local_addresses or address.startswith("127.") or address == "::1"
     is_local = is_local or (is_own and not packet.local_addresses)
     return {**dict.fromkeys(_ADDRESS_TYPES, False), "local": is_local, "unicast": not is_local}
 
 
 def interface(packet: FirewallPacket, name: str) -> PacketFact:
-    """An unknown interface is not the loopback, unless the packet stays in its namespace."""
+    """Returns the value that a firewall rule's interface condition is compared with: ``name``, unless that is empty.
+
+    If the name is unknown, the result only says whether the interface can be ``lo``. It cannot, unless both the
+    packet's source and its destination are local.
+    """
     stays = packet.source == packet.destination or {packet.source, packet.destination} <= packet.local_addresses
     return name or {"lo": None if stays else False}
 
 
 def facts(packet: FirewallPacket, original: FirewallPacket, *, is_tracked: bool = True) -> dict[str, PacketFact]:
-    """Returns what matches can test, except for the mark and the interfaces. ``original`` is the packet before DNAT."""
+    """Returns the packet properties that firewall rules can test, by keys such as ``saddr``, ``dport`` and ``state``.
+
+    The caller adds the firewall mark and the interfaces. ``original`` is the same packet before DNAT.
+    """
     family, is_reply = family_of(packet), packet.is_reply
     name = "icmp6" if (packet.protocol, family) == ("icmp", "ip6") else packet.protocol
     protocol = frozenset({"all", "0", *_PROTOCOLS.get(name, name).split()})
@@ -91,7 +102,7 @@ def facts(packet: FirewallPacket, original: FirewallPacket, *, is_tracked: bool 
 
 
 def _discovery(packet: FirewallPacket) -> dict[str, PacketFact]:
-    """Returns how neighbour discovery differs from an echo."""
+    """Returns the properties in which an IPv6 neighbour discovery packet differs from a ping, such as its ICMP type."""
     number, name = ("136", "nd-neighbor-advert") if packet.is_reply else ("135", "nd-neighbor-solicit")
     known: dict[str, PacketFact] = {
         "icmp_type": frozenset({"any", number, f"{number}/0", name}),

@@ -24,7 +24,7 @@ _NAT = {
     "snat": RuleEffect.SNAT,
     "masquerade": RuleEffect.SNAT,
 }
-#: The expressions that can be evaluated, by their key.
+#: The nft expressions that are recognized, by the packet property that they test.
 _EXPRESSIONS = {
     "saddr": "ip saddr,ip6 saddr,arp saddr ip",
     "daddr": "ip daddr,ip6 daddr,arp daddr ip",
@@ -56,13 +56,13 @@ _EXPRESSIONS = {
     OPAQUE: "udp length,ip dscp,ip frag-off,ip6 length,esp spi,ct mark",
 }
 _KEYS = {tuple(text.split()): key for key, texts in _EXPRESSIONS.items() for text in texts.split(",")}
-#: What a header's expression requires of the packet.
+#: Conditions that an expression implies. For example, ``tcp dport`` matches only TCP packets.
 _IMPLIED = {
     **{name: one_of("ethertype", name) for name in ("ip", "ip6", "arp")},
     **{name: one_of("protocol", name) for name in ("tcp", "udp", "sctp", "esp", "icmp", "icmpv6")},
 }
 _LOG_OPTIONS = ("prefix", "level", "group", "snaplen", "queue-threshold", "flags")
-#: The values of a set's element, and what a map gives for it.
+#: An element of a set or map: its key values and, for a map, the tokens of the result.
 _Element = tuple[tuple[str, ...], list[str]]
 
 
@@ -93,7 +93,7 @@ def _named_set(text: str) -> list[_Element]:
 
 
 def _elements(tokens: deque[str]) -> list[_Element]:
-    """Consumes the elements of a set or map, and its closing brace."""
+    """Parses the elements of an nftables set or map, removing them and the closing brace from ``tokens``."""
     groups, depth = [list[str]()], 1
     while tokens and (depth := depth + (tokens[0] == "{") - (tokens[0] == "}")):
         if (token := tokens.popleft()) == ",":
@@ -106,7 +106,11 @@ def _elements(tokens: deque[str]) -> list[_Element]:
 
 
 def _value(tokens: deque[str], joiners: str = "|") -> tuple[str, ...]:
-    """Consumes a value, which may be a concatenation. Alternatives and flags are joined by commas."""
+    """Removes one nftables value from the front of ``tokens``, and returns its parts.
+
+    A concatenation such as ``10.0.0.1 . 80`` has several parts. Tokens separated by one of ``joiners`` form a single
+    part: ``syn | ack`` gives ``("syn,ack",)``.
+    """
     parts = [tokens.popleft().strip('"') if tokens else OPAQUE]
     while len(tokens) > 1 and tokens[0] in (".", *joiners):
         if tokens.popleft() == ".":
@@ -117,7 +121,7 @@ def _value(tokens: deque[str], joiners: str = "|") -> tuple[str, ...]:
 
 
 class _RuleParser:
-    """Reads one rule from left to right. Whatever it does not know becomes a match that cannot be evaluated."""
+    """Parses one nftables rule. Unrecognized syntax becomes a condition whose result is always "unknown"."""
 
     def __init__(self, line: str, sets: Mapping[str, list[_Element]]) -> None:
         text, _, handle = line.rpartition(" # handle ") if re.search(r" # handle \d+$", line) else (line, "", "")
@@ -128,7 +132,7 @@ class _RuleParser:
         self._rule = FirewallRule(_COUNTER.sub("counter", text), packets=packets, handle=handle)
 
     def rules(self) -> list[FirewallRule]:
-        """Returns the rule, or one rule for each element of its map."""
+        """Returns the parsed rule in a list. A rule with a verdict map or NAT map becomes one rule per map element."""
         tokens, previous = self._tokens, ""
         while tokens:
             if keys := self._keys():
@@ -177,7 +181,11 @@ class _RuleParser:
         return self._tokens.popleft() if self._tokens and self._tokens[0] in words else ""
 
     def _keys(self) -> tuple[str, ...]:
-        """Consumes a known expression, or a concatenation that starts with one."""
+        """Parses an nftables expression, and returns the names of the packet properties that it tests.
+
+        For example, ``ip saddr . tcp dport`` gives ``("saddr", "dport")``. Returns an empty tuple, and consumes no
+        tokens, if the expression is not recognized.
+        """
         tokens = self._tokens
         ahead = tuple(tokens[at] for at in range(min(5, len(tokens))))
         length = next((length for length in range(len(ahead), 0, -1) if ahead[:length] in _KEYS), 0)
@@ -190,7 +198,9 @@ class _RuleParser:
         return (_KEYS[ahead[:length]], *((self._keys() or (OPAQUE,)) if self._take(".") else ()))
 
     def _set(self) -> list[_Element] | None:
-        """Consumes an anonymous set, or the name of a set."""
+        """Parses an nftables set, either ``{ 80, 443 }`` or ``@name``. Returns its elements; ``None`` if there is no
+        set.
+        """
         if self._take("{"):
             return _elements(self._tokens)
         if self._tokens and self._tokens[0].startswith("@"):

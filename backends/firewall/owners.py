@@ -1,4 +1,4 @@
-"""Tells which tool wrote a rule, and whether the rule is meant for one thing or for everything else."""
+"""Determines which tool created a firewall rule, and whether a drop rule targets specific traffic or is a catch-all."""
 
 from __future__ import annotations
 
@@ -22,7 +22,11 @@ def is_docker_chain(chain: Chain) -> bool:
 
 
 def _is_dockers(chain: Chain, rule: FirewallRule) -> bool:
-    """Docker's rules outside its own chains are known by their form. So are other people's in its chains."""
+    """Returns whether Docker created a firewall rule.
+
+    The chain alone does not settle this: Docker also adds rules to built-in chains, and administrators add rules to
+    Docker's chains. So the rule is compared with the patterns that Docker uses.
+    """
     text = rule.text
     if is_docker_chain(chain):
         is_drop = rule.effect in (RuleEffect.DROP, RuleEffect.REJECT)
@@ -32,8 +36,8 @@ def _is_dockers(chain: Chain, rule: FirewallRule) -> bool:
     if chain.program == "nft":
         return rule.tests("iif", "oif") and chain.family != "inet" and _is_bridge_rule(chain, rule)
     if chain.name == "INPUT" and re.search(r"--dport \d+ .*(-m bpf|--u32 \S*0xc&0xffffff00=)", text):
-        return True  # cleartext for an encrypted network
-    # In a task, only the published ports are open on its ingress address.
+        return True  # drops unencrypted VXLAN packets of an encrypted network
+    # In a task's namespace, Docker drops traffic on the ingress address, except for the published ports.
     address = "".join(rule.values("daddr" if chain.name != "OUTPUT" else "saddr"))
     if re.fullmatch(r"-[sd] \S+ -p (tcp|udp|sctp) -j DROP", text):
         return any(re.fullmatch(rf"-[sd] {re.escape(address)}/32 -p sctp -j DROP", one.text) for one in chain.rules)
@@ -57,7 +61,7 @@ def _is_bridge_rule(chain: Chain, rule: FirewallRule) -> bool:
 
 
 def _has_ufw(chain: Chain) -> bool:
-    """A disabled ufw leaves its chains behind, empty."""
+    """Returns whether ``chain`` jumps to a ufw chain that has rules. A disabled ufw leaves empty chains behind."""
     jumps = (chain.siblings.get(rule.argument) for rule in chain.rules if re.match(r"ufw6?-before-", rule.argument))
     return any(target is not None and target.rules for target in jumps)
 
@@ -67,13 +71,13 @@ def _has_firewalld(chain: Chain) -> bool:
 
 
 def owner_of(chain: Chain, rule: FirewallRule) -> str:
-    """Returns ``Docker``, ``ufw``, ``firewalld``, ``nftables``, or the iptables program."""
+    """Returns the tool that manages a rule: ``Docker``, ``ufw``, ``firewalld``, ``nftables`` or an iptables variant."""
     if rule.text and _is_dockers(chain, rule):
         return DOCKER
     if re.match(r"ufw6?-", chain.name) or (not rule.text and _has_ufw(chain)):
         return UFW
     if _has_firewalld(chain):
-        # Its base chains hold only rules for all traffic. With iptables, it shares them.
+        # firewalld puts only catch-all rules in base chains. With iptables, other tools use the same base chains.
         is_general = not is_narrow(chain, rule) and (chain.program == "nft" or rule in chain.rules[-1:])
         if is_general or FIREWALLD_CHAIN.fullmatch(chain.name):
             return FIREWALLD
@@ -85,19 +89,20 @@ def plain_owner(chain: Chain) -> str:
 
 
 def manager_of(chains: Iterable[Chain]) -> str:
-    """Returns ``ufw`` or ``firewalld`` if it is active; otherwise an empty string."""
+    """Returns ``ufw`` or ``firewalld`` if that tool manages the input chains; otherwise an empty string."""
     inputs = [chain for chain in chains if chain.hook == "input"]
     return FIREWALLD if any(map(_has_firewalld, inputs)) else UFW if any(map(_has_ufw, inputs)) else ""
 
 
 def is_narrow(chain: Chain, rule: FirewallRule) -> bool:
-    """Returns whether a drop rule singles out one port, host or kind of packet, so that its fix is to delete it.
+    """Returns whether a drop rule targets one specific port, host or kind of packet.
 
-    Other rules protect more than they break. They get an exception.
+    If such a rule blocks wanted traffic, the suggested fix is to delete it. A broader rule also protects other things,
+    so the fix for that is to add an accept rule before it.
     """
     places = [match for match in rule.matches if not set(match.keys).isdisjoint(_PLACES)]
     if FIREWALLD_CHAIN.fullmatch(chain.name) and _has_firewalld(chain):
-        return False  # the rich rule behind it cannot be told from the kernel's rule
+        return False  # deleting it needs the original rich rule, which cannot be derived from the kernel's rule
     if not rule.text or rule.from_map or any(match.negated or match.from_set for match in places):
         return False
     if not {"connlimit", "hashlimit", "recent"}.isdisjoint(rule.values(OPAQUE)):
@@ -119,7 +124,10 @@ def is_narrow(chain: Chain, rule: FirewallRule) -> bool:
 
 
 def _is_exception(earlier: FirewallRule, drop: FirewallRule) -> bool:
-    """Returns whether ``earlier`` admits part of what ``drop`` would stop: some senders, or some ports of its host."""
+    """Returns whether the rule ``earlier`` accepts some of the traffic that the later rule ``drop`` would block.
+
+    For example, ``earlier`` may accept certain source addresses, or certain ports of a host that ``drop`` blocks.
+    """
     if earlier.effect not in (RuleEffect.ACCEPT, RuleEffect.RETURN) or drop.tests("length", "mark", OPAQUE):
         return False
     pairs = ((earlier.values(key), drop.values(key)) for key in ("protocol", "dport", "daddr"))

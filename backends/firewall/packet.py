@@ -1,4 +1,4 @@
-"""Describes a packet, and its way through one network namespace."""
+"""Describes a packet and its path through one network namespace, for evaluating firewall rules."""
 
 from __future__ import annotations
 
@@ -7,25 +7,28 @@ from enum import StrEnum
 
 
 class Traversal(StrEnum):
-    """The netfilter hooks that a packet passes."""
+    """How a packet passes through a network namespace, which determines the netfilter hooks that see it."""
 
     INPUT = "input"
-    """netdev ingress, prerouting and input."""
+    """Delivered locally. Hooks: netdev ingress, prerouting and input."""
     FORWARD = "forward"
-    """netdev ingress, prerouting, forward, postrouting and netdev egress."""
+    """Routed onward. Hooks: netdev ingress, prerouting, forward, postrouting and netdev egress."""
     OUTPUT = "output"
-    """output, postrouting and netdev egress."""
+    """Sent by a local process. Hooks: output, postrouting and netdev egress."""
     BRIDGE = "bridge"
-    """netdev ingress on ``in_port``, the bridge family, and the IP hooks if ``bridge_netfilter`` is set."""
+    """Bridged between two ports. Hooks: the netdev and bridge families, and the IP hooks if br_netfilter is on."""
 
 
 @dataclass(frozen=True, slots=True)
 class FirewallPacket:
-    """A packet as it enters a namespace. An empty interface and a port of 0 are unknown."""
+    """A packet to evaluate firewall rules against, as it enters a network namespace.
+
+    An empty interface name, or a port of 0, means that the value is unknown.
+    """
 
     traversal: Traversal
     protocol: str
-    """``tcp``, ``udp``, ``icmp`` (an echo, also of ICMPv6), ``esp`` or ``arp``."""
+    """``tcp``, ``udp``, ``icmp`` (a ping, over IPv4 or IPv6), ``esp`` or ``arp``."""
     source: str
     destination: str
     """IPv4 or IPv6 address, before DNAT."""
@@ -33,10 +36,10 @@ class FirewallPacket:
     port: int = 0
     size: int = 60
     in_interface: str = ""
-    """The bridge, if the packet came through a bridge port."""
+    """The incoming interface. For a packet that came through a bridge port, this is the bridge itself."""
     out_interface: str = ""
     in_port: str = ""
-    """Bridge port, if known."""
+    """The bridge port through which the packet came in, if known."""
     out_port: str = ""
     is_reply: bool = False
     """True for a SYN-ACK, or a UDP or echo reply, whose conntrack state is established."""
@@ -44,16 +47,17 @@ class FirewallPacket:
     """The namespace's own addresses."""
     bridge_netfilter: bool = False
     is_one_way: bool = False
-    """True if the packet gets no reply, like one of VXLAN. A fix then need not admit one."""
+    """True if no reply is expected, as for VXLAN packets. The firewall then does not have to allow replies."""
     is_discovery: bool = False
-    """True if an ICMPv6 packet is a neighbour solicitation for ``destination``, or as a reply an advertisement."""
+    """True for an IPv6 neighbour solicitation for ``destination``, or for an advertisement if ``is_reply`` is set."""
     established: bool = False
-    """True for a packet after the handshake, in the original direction: its conntrack state is established."""
+    """True for a packet that the client sends after the TCP handshake, whose conntrack state is ESTABLISHED."""
     restored: tuple[str, int] | None = None
-    """For a reply, the destination that conntrack gives it when it reverses the request's source NAT."""
+    """For a reply to a request that underwent SNAT: the destination address and port after conntrack undoes the SNAT.
+    """
 
     def reply(self) -> FirewallPacket:
-        """Returns the reply on its way back through the same namespace."""
+        """Returns the reply to this packet, with the addresses, ports and interfaces swapped."""
         way_back = {Traversal.INPUT: Traversal.OUTPUT, Traversal.OUTPUT: Traversal.INPUT}
         return replace(
             self,

@@ -1,4 +1,4 @@
-"""Checks a node's firewall against the traffic on Swarm's ports between it and other nodes."""
+"""Checks whether a node's firewall allows Swarm's traffic (such as ports 2377, 7946 and 4789) with other nodes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,11 @@ def _interface(node: responses.NodeNetState, own: str, peer: str) -> str:
 def packets(
     node: responses.NodeNetState, own: str, incoming: Iterable[PeerPort], outgoing: Iterable[PeerPort], size: int = 60
 ) -> Iterator[FirewallPacket]:
-    """Yields the packets that the node with the address ``own`` receives and sends, with the replies of TCP."""
+    """Yields sample packets for a node's Swarm traffic with other nodes, to evaluate its firewall rules against.
+
+    ``own`` is the node's address. ``incoming`` and ``outgoing`` hold (other node's address, port name) pairs. Each TCP
+    packet is followed by its reply.
+    """
     local = frozenset({own, *(text.partition("/")[0] for one in node.interfaces for text in one.addresses)})
     for way, ends in ((Traversal.INPUT, incoming), (Traversal.OUTPUT, outgoing)):
         for peer, name in ends:
@@ -44,16 +48,19 @@ def decide_peers(
     outgoing: Iterable[PeerPort] = (),
     size: int = 60,
 ) -> Decision:
-    """Returns what blocks any of this traffic on a node, with a fix that admits only these peers."""
+    """Returns whether a node's firewall blocks the given Swarm traffic, with a fix limited to the given nodes.
+
+    ``own`` is the node's address. ``incoming`` and ``outgoing`` hold (other node's address, port name) pairs.
+    """
     return decide_all(node.firewall, list(packets(node, own, incoming, outgoing, size)))
 
 
 def decide_port(
     node: responses.NodeNetState, own: str, port: str, tested: Iterable[str], others: Iterable[str]
 ) -> Decision:
-    """Returns what blocks ``port`` to and from the peers ``tested``.
+    """Returns whether a node's firewall blocks a Swarm port, such as ``7946 tcp``, to or from the ``tested`` addresses.
 
-    The fix also admits those of the peers ``others`` that the same rules keep out.
+    The suggested fix also allows any addresses in ``others`` that the same rules block.
     """
     first, rest = ([(peer, port) for peer in peers] for peers in (tested, others))
     return decide_all(node.firewall, list(packets(node, own, first, first)), None, packets(node, own, rest, rest))

@@ -1,4 +1,4 @@
-"""Lists the traffic that each node of a swarm must admit, and writes it as commands for the node's firewall."""
+"""Lists the traffic that each swarm node's firewall must allow, and builds the commands that allow it."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from backends.state.relations import relations
 from backends.swarm_ports import ESP, data_path_port, manager_port, tcp_ports, udp_ports
 
 FORMATS = (UFW, FIREWALLD, "nft", "iptables")
-#: An address and port that no rule is written for. They show what a firewall does by default.
+#: An address and a port that no rule is likely to mention, used to find out what a firewall does by default.
 _STRANGER, _UNUSED_PORT = "192.0.2.255", 9
 
 
 @dataclass(frozen=True, slots=True)
 class RequiredTraffic:
-    """What one node must admit."""
+    """The traffic that a node's firewall must allow: Swarm's ports to and from other nodes, and published ports."""
 
     address: str
     incoming: tuple[PeerPort, ...]
@@ -34,7 +34,7 @@ class RequiredTraffic:
 
 
 def required_traffic(snapshot: Snapshot, node_id: str, addresses: Mapping[str, Sequence[str]]) -> RequiredTraffic:
-    """``addresses`` has those of each node, by ID."""
+    """Returns the traffic that a node's firewall must allow. ``addresses`` maps each node's ID to its IP addresses."""
     shared = udp_ports(data_path_port(snapshot))
     if any(network.encrypted and network.driver == "overlay" for network in snapshot.networks.values()):
         shared += (ESP,)
@@ -60,7 +60,10 @@ def required_traffic(snapshot: Snapshot, node_id: str, addresses: Mapping[str, S
 
 
 class NodeFirewall:
-    """Writes the commands for one node. ``node`` is empty if the node's rules could not be read."""
+    """Builds the firewall commands that allow Swarm's traffic on one node.
+
+    ``node`` holds the node's current rules and interfaces. Pass an empty state if they could not be read.
+    """
 
     def __init__(self, node: responses.NodeNetState, traffic: RequiredTraffic) -> None:
         self._node, self._traffic, self._chains = node, traffic, parse(node.firewall)
@@ -69,19 +72,28 @@ class NodeFirewall:
 
     @property
     def detected(self) -> str:
-        """The format of the node's firewall; empty if it has none that denies by default."""
+        """The firewall tool that the node uses: ``ufw``, ``firewalld``, ``nft`` or ``iptables``.
+
+        Empty if neither ufw nor firewalld is active, and no chain denies traffic by default.
+        """
         programs = {chain.program for way in (Traversal.INPUT, Traversal.OUTPUT) for chain in self._closed(way)}
         is_firewalld = any("table inet firewalld" in text for text in self._node.firewall.unread)
         manager = FIREWALLD if is_firewalld else manager_of(self._chains)
         return manager or ("nft" if "nft" in programs else "iptables" if programs else "")
 
     def commands(self, format: str) -> list[str]:
-        """Outgoing and forwarded traffic is included only where the node's rules are known to deny it."""
+        """Returns the commands that allow Swarm's traffic, for ``ufw``, ``firewalld``, ``nft`` or ``iptables``.
+
+        Commands for outgoing and forwarded traffic are included only if the node's rules are known to deny it.
+        """
         lines = self._ufw() if format == UFW else self._firewalld() if format == FIREWALLD else self._plain(format)
         return list(dict.fromkeys(filter(None, lines)))
 
     def _defaults(self, way: Traversal, peer: str) -> list[RuleHit]:
-        """Returns the rules that deny traffic with ``peer`` which no other rule mentions."""
+        """Returns the default-deny rules or policies that apply to traffic with the address ``peer``.
+
+        They are found by evaluating the firewall for a packet to an unused port.
+        """
         ends = [(peer, f"{_UNUSED_PORT} udp")]
         if way is Traversal.FORWARD:
             packet = FirewallPacket(way, "udp", "172.18.0.2", peer, 0, _UNUSED_PORT, 60, "docker_gwbridge", "other")
@@ -92,7 +104,7 @@ class NodeFirewall:
         return [hit for hit in drops if hit.is_certain and not is_narrow(hit.chain, hit.rule)]
 
     def _closed(self, way: Traversal) -> list[Chain]:
-        """Returns the base chains that deny by default, except for those of firewalld."""
+        """Returns the firewall's base chains that drop traffic by default, except those that firewalld manages."""
         peers = (_STRANGER, *(peer for peer, _ in self._traffic.incoming[:1]))
         hits = (hit for peer in peers for hit in self._defaults(way, peer) if hit.visited[0].hook == way)
         return list(dict.fromkeys(hit.visited[0] for hit in hits if owner_of(hit.chain, hit.rule) != FIREWALLD))

@@ -1,4 +1,4 @@
-"""The form that iptables and nftables rules share once they are parsed."""
+"""Data types for parsed firewall rules, shared by the iptables and nftables parsers."""
 
 from __future__ import annotations
 
@@ -29,9 +29,10 @@ class RuleEffect(Enum):
 
 
 class RuleMatch(NamedTuple):
-    """One condition of a rule. It holds if the packet's ``keys`` have the values of one of the ``elements``.
+    """One condition of a firewall rule, such as "the destination port is 80 or 443".
 
-    The keys are those of ``matching.facts``. A value is a name, number, prefix, or range such as ``80-90``.
+    ``keys`` names the packet properties to test, here ``("dport",)``; see ``matching.facts``. ``elements`` lists the
+    accepted values, here ``(("80",), ("443",))``. A value is a name, a number, a subnet, or a range such as ``80-90``.
     """
 
     keys: tuple[str, ...]
@@ -54,7 +55,7 @@ def tcp_flags(names: str) -> str:
 @dataclass(frozen=True, slots=True, eq=False)
 class FirewallRule:
     text: str
-    """The rule as its tool prints it, without chain, counter and handle. Empty for a chain's policy."""
+    """The rule as iptables or nft prints it, without chain name, counts and handle. Empty for a chain's policy."""
     matches: tuple[RuleMatch, ...] = ()
     effect: RuleEffect = RuleEffect.NONE
     argument: str = ""
@@ -62,15 +63,18 @@ class FirewallRule:
     mark: str = ""
     """``VALUE/MASK`` if the rule sets the packet's mark; ``OPAQUE`` if the value is computed."""
     packets: int | None = None
-    """The rule's counter, if it has one."""
+    """The rule's packet counter; ``None`` if it has no counter."""
     handle: str = ""
     from_map: bool = False
-    """True if this is one element of a verdict map."""
+    """True if this rule was generated from one element of an nftables map, such as a ``vmap``."""
     ttl: int | None = None
     """The TTL or hop limit that the rule sets."""
 
     def values(self, key: str) -> list[str]:
-        """Returns the values that the rule requires of ``key``."""
+        """Returns the values that the rule matches for a packet property, such as ``["80", "443"]`` for ``dport``.
+
+        Negated conditions are ignored.
+        """
         return [
             one[0] for match in self.matches if match.keys == (key,) and not match.negated for one in match.elements
         ]
@@ -87,19 +91,19 @@ class Chain:
     table: str
     name: str
     siblings: dict[str, Chain] = field(repr=False)
-    """The chains of its table, by name."""
+    """All chains in the same table, by name."""
     hook: str = ""
-    """Empty unless it is a base chain."""
+    """The netfilter hook of a base chain, such as ``input``; empty for other chains."""
     priority: int = 0
     is_nat: bool = False
     devices: tuple[str, ...] = ()
     is_locked: bool = False
-    """True if only the process that made the table can change it."""
+    """True if the nftables table has the ``owner`` flag, so that only the process that created it can change it."""
     policy: FirewallRule = FirewallRule("", effect=RuleEffect.ACCEPT)
     rules: list[FirewallRule] = field(default_factory=list)
 
     def describe(self, rule: FirewallRule) -> str:
-        """Returns a rule, or the policy, with its table and chain."""
+        """Formats a rule of this chain for display, such as ``table filter, chain INPUT: policy DROP``."""
         if self.program == "nft":
             return f"table {self.family} {self.table}, chain {self.name}: {rule.text or 'policy drop'}"
         return f"table {self.table}, chain {self.name}: {rule.text or 'policy DROP'}"

@@ -1,4 +1,4 @@
-"""Walks a packet through the chains of a namespace, in the kernel's order."""
+"""Simulates a packet's path through the firewall chains of a network namespace, in the order that the kernel uses."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from backends.probe import responses
 
 #: Priority at which conntrack sees a packet.
 CONNTRACK = -200
-#: Priority at which the kernel changes its destination.
+#: Priority at which the kernel applies DNAT.
 _DNAT = -100
-#: The kernel's limit on nested jumps, and ours on the rules that one packet visits.
+#: The kernel's limit on nested jumps, and our limit on the number of rules evaluated per packet.
 _MAX_DEPTH, _MAX_STEPS = 16, 200_000
 _IP_HOOKS = {
     Traversal.INPUT: ("prerouting", "input"),
@@ -30,7 +30,7 @@ _NAT = (RuleEffect.DNAT, RuleEffect.REDIRECT, RuleEffect.SNAT)
 
 
 def parse(rules: responses.Rules) -> Sequence[Chain]:
-    """Returns the chains of ``rules``, which are parsed on the first call."""
+    """Parses a namespace's iptables and nftables rules into chains. The result is cached on ``rules``."""
     cache: dict[str, tuple[Chain, ...]] = vars(rules)
     if "chains" not in cache:
         saved = [chain for name, text in rules.iptables.items() for chain in iptables.parse(name, text, rules.ipsets)]
@@ -39,7 +39,10 @@ def parse(rules: responses.Rules) -> Sequence[Chain]:
 
 
 def counter_rises(chains: Sequence[Chain], before: Sequence[Chain]) -> dict[FirewallRule, int]:
-    """Returns how far each rule's counter rose. Rules without a counter, or that are new or were reset, are omitted."""
+    """Returns how much each firewall rule's packet counter has increased since the earlier reading ``before``.
+
+    Rules that have no counter, are new, or whose counter was reset are omitted.
+    """
 
     def counters(chains: Sequence[Chain]) -> Iterator[tuple[tuple[str | int, ...], FirewallRule, int]]:
         for chain in chains:
@@ -54,31 +57,34 @@ def counter_rises(chains: Sequence[Chain], before: Sequence[Chain]) -> dict[Fire
     return {rule: packets - old[key] for key, rule, packets in counters(chains) if packets >= old.get(key, packets + 1)}
 
 
-#: A counter that rose by more than a trace sends is moved by other traffic, and proves nothing.
+#: Maximum packets that a trace sends. A larger increase of a counter comes from other traffic, and proves nothing.
 _MAX_OWN_PACKETS = 150
 
 
 @dataclass(frozen=True, slots=True)
 class RuleHit:
-    """A rule, or a policy, that drops or translates a packet."""
+    """A firewall rule or chain policy that drops, rewrites or otherwise affects a particular packet."""
 
     chain: Chain
     rule: FirewallRule
     is_certain: bool
-    """True if the packet surely gets to the rule and matches it, or if it may and the rule's counter rose."""
+    """True if the packet certainly reaches and matches the rule, or if the rule's packet counter confirms a match."""
     packet: FirewallPacket
-    """The packet as the rule sees it."""
+    """The packet when it reaches this rule, after any earlier DNAT."""
     visited: tuple[Chain, ...]
     """The chains that the packet has entered in this hook, starting with the base chain."""
     is_tracked: bool
     original_port: int = 0
     """The destination port before DNAT; 0 if the packet has not been translated."""
     is_innocent: bool = False
-    """True if the rule would let the packet pass, had no other rule exempted it from conntrack."""
+    """True if this rule blocks the packet only because a NOTRACK rule has excluded the packet from conntrack."""
 
 
 class _Stage(NamedTuple):
-    """A hook. An interface is ``None`` if the hook has none, and empty if it is unknown."""
+    """A netfilter hook that a packet passes, with its input (``iif``) and output (``oif``) interfaces.
+
+    An interface is ``None`` if it does not apply to the hook, and empty if it is unknown.
+    """
 
     family: str
     hook: str
@@ -126,7 +132,10 @@ def _hooks_into(chain: Chain, stage: _Stage) -> bool:
 
 
 def _order(chain: Chain) -> tuple[int, int]:
-    """All NAT chains run at the priority of the kernel's NAT. Their own only orders them."""
+    """Returns the sort key that puts the chains of one netfilter hook in the order in which the kernel runs them.
+
+    All NAT chains run at the kernel's fixed NAT priority. Their own priority only orders them among themselves.
+    """
     nat = _DNAT if chain.hook in ("prerouting", "output") else 100
     if chain.is_nat:
         return nat, chain.priority if chain.program == "nft" else nat
@@ -139,10 +148,11 @@ def _precedes_nat(chain: Chain, stage: _Stage) -> bool:
 
 
 class PacketWalk:
-    """Finds every rule that stands in a packet's way: the walk goes on as if each had been fixed.
+    """Evaluates firewall chains for one packet, and collects every rule that blocks or rewrites it.
 
-    ``rises`` is the result of ``counter_rises``. A rule that only may match did not if its counter stood still.
-    With ``always_track``, NOTRACK rules are ignored.
+    Evaluation continues after a drop, as if that rule had been fixed, so that later blocking rules are found too.
+    ``rises`` holds the increase of each rule's packet counter during the test. If a rule cannot be fully evaluated and
+    its counter did not increase, it is taken not to match. With ``always_track``, NOTRACK rules are ignored.
     """
 
     def __init__(
@@ -154,9 +164,9 @@ class PacketWalk:
         always_track: bool = False,
     ) -> None:
         self.notrack: RuleHit | None = None
-        """The rule that exempts the packet from conntrack."""
+        """The NOTRACK rule that excludes the packet from connection tracking, if any."""
         self.low_ttl: RuleHit | None = None
-        """The rule that last set the TTL, if no router would forward the packet with it."""
+        """The rule that set the packet's TTL to 1 or less, so that the next router will drop the packet."""
         self.drops: list[RuleHit] = []
         self.translations: list[RuleHit] = []
         self.packet = self._original = packet
@@ -215,7 +225,10 @@ class PacketWalk:
                 self.drops.append(self._hit(chain, chain.policy, is_certain))
 
     def _chain(self, chain: Chain, depth: int, *, is_certain: bool) -> tuple[bool, bool]:
-        """Returns whether the packet may return from ``chain``, and whether it may be accepted in it."""
+        """Evaluates the rules of one chain for the packet. Returns (may return to the calling chain, may be accepted).
+
+        Both can be true if some rules cannot be fully evaluated.
+        """
         self._visited.append(chain)
         returns = may_pass = False
         for rule in chain.rules:
@@ -255,7 +268,7 @@ class PacketWalk:
         return True, may_pass
 
     def _expire(self) -> None:
-        """The kernel checks the TTL of a routed packet just before the forward hook."""
+        """Records a drop if a rule has set the TTL too low. The kernel checks the TTL just before the forward hook."""
         if self.low_ttl is not None:
             self.drops.append(self.low_ttl)
             self.low_ttl = None
@@ -281,9 +294,9 @@ class PacketWalk:
         self._facts["mark"] = None if self.mark is None else exactly(self.mark)
 
     def _translate(self) -> bool:
-        """Applies the NAT rule that the last base chain found. Returns whether there is one."""
+        """Applies the NAT rule, if any, that matched in the base chain just evaluated. Returns whether one matched."""
         candidates, self._candidates = self._candidates, []
-        # Rules that share connections at random end with one that takes the rest.
+        # In a series of random load-balancing rules, the last rule matches all remaining connections.
         balanced = candidates[-1:] if candidates and not candidates[-1].rule.tests(OPAQUE) else []
         hit = next(iter([one for one in candidates if one.is_certain] or balanced), None)
         if hit is None:
@@ -304,7 +317,10 @@ class PacketWalk:
 
 
 def nat_target(rule: FirewallRule) -> tuple[str, int]:
-    """Returns the address and port that a NAT rule sets, or the first of a range. Either may be empty."""
+    """Returns the address and port that a NAT rule translates to. For a range, returns its first value.
+
+    The address is empty, or the port is 0, if the rule does not change it.
+    """
     match = re.fullmatch(r"(?:\[([^]]*)\][^:]*|([\d.]*)[\d./-]*)(?::(\d*)[\d/-]*)?", rule.argument)
     if match is None:
         return rule.argument.partition("-")[0] if ":" in rule.argument else "", 0

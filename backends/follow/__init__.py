@@ -1,4 +1,4 @@
-"""Follows one test packet and its reply through the nodes, and finds the rule, route or link that stops it.
+"""Tracks a test packet and its reply across nodes, to find the firewall rule, route or interface that drops it.
 
-``collect`` runs the captures, ``journey`` puts what they saw in order, and ``explain`` names the cause.
+``collect`` runs the packet captures, ``journey`` sorts the captured packets, and ``explain`` determines the cause.
 """

@@ -18,23 +18,23 @@ from backends.probe.responses import Rules
 
 #: Seconds to wait for the reply: less than the second after which TCP sends its SYN again.
 _REPLY_TIMEOUT = 0.7
-#: The same for UDP, beyond the round trip time.
+#: Seconds to wait for a UDP reply, in addition to the round-trip time.
 _UDP_TIMEOUT = 0.3
-#: The same, but a little more than the second after which the kernel repeats an ARP request.
+#: Seconds to wait in order to capture a repeated ARP request. The kernel repeats it once per second.
 _ARP_INTERVAL = 1.1
-#: The same when the packet is sent again, only to move the firewall's counters.
+#: Seconds to wait for a reply when the packet is sent again only to increase the firewall's packet counters.
 _COUNTER_TIMEOUT = 0.15
 #: Seconds for a request to a node, and for a whole capture.
 _REQUEST_TIMEOUT, _CAPTURE_TIMEOUT = 3.0, 8.0
 #: Source ports for test packets: above Linux's ephemeral ports, so that no real connection has one.
 _PORTS = range(61024, 65504, MARKS)
-#: Hands them out in turn, so that concurrent captures differ.
+#: Cycles through those ports, so that concurrent captures do not see each other's packets.
 _MARKS = islice(cycle(_PORTS), secrets.randbelow(len(_PORTS)), None)
 
 
 @dataclass(frozen=True, slots=True)
 class FollowedPacket:
-    """A packet's journey, with the state of each IP stack on it."""
+    """Where a test packet and its reply were captured, with the routes and firewall rules along their path."""
 
     journey: Journey
     request: Leg
@@ -44,9 +44,10 @@ class FollowedPacket:
 
 
 async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | None:
-    """Follows the packet that ``plan`` describes. Never raises ``BackendError``.
+    """Sends the test packet that ``plan`` describes, and captures it along its path. Never raises ``BackendError``.
 
-    Returns ``None`` if the packet got a reply, or could not be sent or captured at the client.
+    Returns ``None`` if the packet got a reply (unless ``plan.attempts`` is 0), or could not be sent or captured at the
+    client.
     """
     followed = await _follow(probes, plan)
     if followed is not None and _missed_arp(followed):
@@ -55,7 +56,11 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
 
 
 def _missed_arp(followed: FollowedPacket) -> bool:
-    """Returns whether the packet waits for a watched neighbour, but no request for it was seen beyond the sender."""
+    """Returns whether a test packet is stuck waiting for ARP, but the capture may have missed the ARP request.
+
+    This is so if the next hop is in a namespace where packets were captured, and no ARP request for it was seen outside
+    the sender's namespace. The caller then repeats the test with a longer capture.
+    """
     journey, legs = followed.journey, filter(None, (followed.request, followed.reply))
     for last in ((leg.tunnel or leg.transits)[-1] for leg in legs):
         is_waiting = last.departure is None and last.routing is not None and last.routing.next_mac == ""
@@ -113,7 +118,10 @@ async def _follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | N
 
 
 def _unwatched(journey: Journey, last: Transit) -> PathNamespace | None:
-    """Returns the container that NAT or a route has led the packet to, if there was no capture in it."""
+    """Returns the network namespace of the container that a test packet was heading for, if no capture ran in it.
+
+    This happens if NAT or a route sends the packet to an unexpected container. Otherwise returns ``None``.
+    """
     space, address = last.namespace, last.destination
     name = journey.plan.held.get(space.node_id, {}).get(address)
     watched = (one for one in journey.captures if one.node_id == space.node_id)
@@ -145,7 +153,7 @@ async def _capture(probes: NodeProbePool, plan: FollowPlan) -> Journey | None:
     async def send() -> SentPacket | None:
         await asyncio.gather(*(event.wait() for event in started.values()))
         sent = await _send(probes, plan, mark, _reply_timeout(plan))
-        if plan.awaits_arp:  # if the kernel has just given up, only a new packet makes it ask again
+        if plan.awaits_arp:  # if ARP has just failed, only a new packet triggers another ARP request
             await _send(probes, plan, next(_MARKS), _COUNTER_TIMEOUT)
         stops = (probes.request(id, Value, "unfollow", timeout=_REQUEST_TIMEOUT, mark=mark) for id in started)
         await asyncio.gather(*stops)

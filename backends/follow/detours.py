@@ -1,4 +1,7 @@
-"""Finds where a packet first left its expected path. Whatever drops it after that is not the cause."""
+"""Finds the first place where a test packet was routed the wrong way.
+
+That routing decision is the real cause of the failure, even if something else drops the packet later.
+"""
 
 from __future__ import annotations
 
@@ -20,18 +23,21 @@ from backends.quoting import command_line
 
 
 class _ExpectedExit(NamedTuple):
-    """The interfaces through which a packet should leave a namespace, and why."""
+    """The interfaces through which a packet should leave a network namespace, with an explanation for the user."""
 
     links: Sequence[PathLink]
     reason: str
     subnet: str = ""
     """The destination's subnet, if it is directly connected."""
     gateway: str = ""
-    """For a bridge, the address that it should have."""
+    """If the interface is a bridge: the IP address that it should have as its containers' gateway."""
 
 
 def first_detour(journey: Journey, request: Leg, leg: Leg) -> NetworkFault | None:
-    """Returns the first routing decision on ``leg`` that sent the packet away from its destination for good."""
+    """Returns the first routing mistake that kept a test packet from reaching its destination, if there is one.
+
+    ``leg`` is the path to examine: either ``request``, the path to the server, or the path of the reply.
+    """
     return next(filter(None, _detours(journey, request, leg)), None)
 
 
@@ -53,13 +59,17 @@ def _detours(journey: Journey, request: Leg, leg: Leg) -> Iterator[NetworkFault 
 
 
 def _home(journey: Journey, address: str) -> str:
-    """Returns the ID of the node on which ``address`` belongs; empty if that is not known."""
+    """Returns the ID of the node that hosts ``address``, a server's or a node's IP address; empty if it is unknown."""
     plan = journey.plan
     return plan.servers.get(address) or next((id for id, own in plan.node_addresses.items() if own == address), "")
 
 
 def _rejoins(journey: Journey, request: Leg, transit: Transit, later: Sequence[Transit]) -> bool:
-    """Returns whether the packet got closer to its destination after ``transit``, by whichever route."""
+    """Returns whether a test packet still got closer to its destination after it left the namespace of ``transit``.
+
+    ``later`` lists the network namespaces that it passed afterwards. If it got closer, the route was not at fault, even
+    if it was unexpected.
+    """
     here, home = transit.namespace, _home(journey, transit.destination)
     passed = [one.namespace for one in request.transits]
     way_back = passed[: passed.index(here)] if transit.packet.is_reply and here in passed else []
@@ -97,7 +107,7 @@ def _expected_exit(journey: Journey, request: Leg, transit: Transit) -> _Expecte
     if not direct:
         return None
     if not _home(journey, to) and not owners and transit.departure is not None and transit.departure.link in direct:
-        return None  # nobody sees whether it arrives, and a router on the right link may be deliberate
+        return None  # no capture shows whether it arrives, and a gateway on the right link may be intended
     # If the packet is stuck, the interface with the node's own swarm address is the one that leads to other nodes.
     is_stuck = transit.departure is None and _home(journey, to)
     advertised = journey.plan.node_addresses.get(space.node_id, "") if is_stuck else ""
@@ -110,7 +120,7 @@ def _subnet(link: PathLink, address: str) -> str:
 
 
 def _blocked_anyway(transit: Transit, expected: _ExpectedExit) -> bool:
-    """Returns whether this namespace's firewall would also stop the packet on its way to the right interface."""
+    """Returns whether the firewall would block a misrouted packet even if it were routed to the expected interface."""
     if transit.departure is not None or transit.routing is None:
         return False
     route = msgspec.structs.replace(transit.routing.route, interface=expected.links[0].details.name)
@@ -121,7 +131,7 @@ def _blocked_anyway(transit: Transit, expected: _ExpectedExit) -> bool:
 def _wrong_exit(
     transit: Transit, state: RoutingState, choice: RouteChoice, expected: _ExpectedExit
 ) -> NetworkFault | None:
-    """Explains why the packet does not leave as ``expected``; ``None`` if it does."""
+    """Returns the routing problem that keeps a packet from leaving through the ``expected`` interface, if any."""
     route, link, names = choice.route, expected.links[0], {one.details.name for one in expected.links}
     used = transit.departure.seen.interface if transit.departure is not None else state.route.interface
     used = used or (route.interface if route is not None else "")
@@ -141,9 +151,9 @@ def _wrong_exit(
     if expected.subnet and not is_connected and is_wider and not choice.by_policy:
         return _lost_route(transit, expected, used)
     if route is None or choice.rejects or route.interface != used:
-        return None  # nothing leaves, or our lookup is not the kernel's
+        return None  # the packet has no usable route, or our route lookup disagrees with the kernel's
     if expected.subnet and not choice.is_special:
-        message = f"{used} and {link} both have a route to {choice.address}, and the one via {used} wins."
+        message = f"{used} and {link} both have a route to {choice.address}, and the route via {used} is used."
         hint = f"{used} may be left over from a removed network"
         return fault_in(transit.namespace, FaultCause.SUBNET_OVERLAP, message, choice.removal, expected.reason, hint)
     fault = blame_choice(transit, choice, expected.reason)
@@ -156,7 +166,7 @@ def _wrong_exit(
         fault = replace(fault, cause=FaultCause.SUBNET_OVERLAP, message=message, evidence=(hint,))
     if expected.subnet or choice.by_policy or route.to.endswith(("/32", "/128")):
         return fault
-    # A wide route serves other traffic, such as a VPN's.
+    # Do not suggest deleting a broad route: other traffic, such as a VPN's, depends on it.
     if not routes:
         return fault if choice.is_special else replace(fault, fix="")
     via = ("via", routes[0].gateway) if routes[0].gateway else ()
@@ -181,12 +191,12 @@ def _lost_route(transit: Transit, expected: _ExpectedExit, used: str) -> Network
 
 
 def _kept_locally(journey: Journey, transit: Transit, choice: RouteChoice) -> NetworkFault | None:
-    """Returns a fault if the namespace has an address that belongs on another node."""
+    """Detects a packet that is delivered locally because a local interface has an IP address of another node."""
     space, to = transit.namespace, transit.destination
     if choice.route is None or _home(journey, to) in ("", space.node_id):
         return None
     link = journey.link(space, choice.route.interface).details
-    message = f"{space} has the address {to} itself, on {link.name}: {transit.what} to it never leave."
+    message = f"{to} is also assigned to {link.name} of {space}, so {transit.what} to it are delivered locally."
     own = next((text for text in link.addresses if text.partition("/")[0] == to), "")
     fix = command_line("ip address del", own, "dev", link.name) if own else ""
     return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, fix)
@@ -195,7 +205,10 @@ def _kept_locally(journey: Journey, transit: Transit, choice: RouteChoice) -> Ne
 def _into_empty_bridge(
     journey: Journey, transit: Transit, state: RoutingState, choice: RouteChoice
 ) -> NetworkFault | None:
-    """Returns a fault if the packet is routed into a bridge network in which no container has its destination."""
+    """Detects a packet that is routed into a Docker bridge network where no container has its destination address.
+
+    This usually means that the bridge's subnet overlaps with an external network.
+    """
     route, space, to = choice.route, transit.namespace, transit.destination
     if route is None or not route.connected or route.kind or transit.departure is not None or state.next_mac:
         return None
@@ -205,7 +218,7 @@ def _into_empty_bridge(
         return None
     message = (
         f"{to} is in {route.to}, the subnet of {route.interface} on {space}, "
-        f"where no container has it: {transit.what} to it never leave the node."
+        f"but no container there has that address: {transit.what} to it never leave the node."
     )
     hint = "if it is another machine's address, give that Docker network a different subnet"
     return fault_in(space, FaultCause.SUBNET_OVERLAP, message, "", hint)
@@ -216,23 +229,23 @@ def _dead_end(journey: Journey, transit: Transit, choice: RouteChoice) -> Networ
         return None
     link = journey.link(transit.namespace, choice.route.interface).details
     if link.master and not choice.route.connected:
-        hint = "a network manager may have configured it: tell it to leave Docker's interfaces alone"
+        hint = "a network manager may have added the route: configure it to ignore Docker's interfaces"
         return blame_choice(transit, choice, f"{link.name} is a bridge port", hint)
     is_returned = link.name == transit.packet.in_interface and not prefix_length(choice.route.to)
     if is_returned and transit.departure is None and transit.translated is None and not transit.is_tunnel:
         message = (
-            f"{transit.namespace} gets the {transit.what} to {choice.address}, but has neither that address nor a "
+            f"{transit.namespace} receives the {transit.what} to {choice.address}, but has neither that address nor a "
             f"route to it: its default route leads back through {link.name}."
         )
         return fault_in(transit.namespace, FaultCause.NO_ROUTE, message)
     if not choice.is_special:
         return None
     is_dead = link.kind == "dummy" or not link.carrier
-    return blame_choice(transit, choice, f"{link.name} leads nowhere") if is_dead else None
+    return blame_choice(transit, choice, f"{link.name} is a dummy interface or has no carrier") if is_dead else None
 
 
 def _wrong_tunnel_source(journey: Journey, sent: Transit, last: Transit) -> NetworkFault | None:
-    """Returns a fault if VXLAN packets are dropped because they come from another address than their node's."""
+    """Detects VXLAN packets that are dropped because their source IP is not the sending node's data path address."""
     space, source = sent.namespace, last.packet.source
     expected = journey.plan.data_addresses.get(space.node_id, source)
     if source == expected or not last.is_local or sent.routing is None:
@@ -251,8 +264,8 @@ def _wrong_tunnel_source(journey: Journey, sent: Transit, last: Transit) -> Netw
     if decision is not None and (rule := decision.rewrite) is not None:
         return fault_in(space, FaultCause.NODE_ADDRESS, message, rule.fix, f"NAT sets the source: {rule.rule}", why)
     if sent.packet.source != source or expected not in journey.addresses(space):
-        hint = f"{space} must advertise the address that the other nodes see, and NAT between them must keep it"
+        hint = f"{space} must advertise the address that the other nodes see, and NAT must not change it"
         return fault_in(space, FaultCause.NODE_ADDRESS, message, "", hint, why)
     via = ("via", route.gateway) if route.gateway else ()
     fix = command_line("ip route replace", sent.destination, *via, "dev", route.interface, "src", expected)
-    return fault_in(space, FaultCause.NODE_ADDRESS, message, fix, "the route to that node selects the source", why)
+    return fault_in(space, FaultCause.NODE_ADDRESS, message, fix, "the route to that node sets the source IP", why)

@@ -1,4 +1,8 @@
-"""Names what stopped a followed packet. Only suspects at the place where it vanished can be blamed."""
+"""Determines why a test packet was dropped.
+
+Only the routes, firewall rules and interfaces that could have affected the packet, given where it was captured, are
+considered as causes.
+"""
 
 from __future__ import annotations
 
@@ -20,40 +24,45 @@ from backends.follow.transits import Leg, Transit, bridged
 
 @dataclass(frozen=True, slots=True)
 class PacketFate:
-    """What became of a packet that got no reply."""
+    """The diagnosis for a test packet that got no reply: how far it got, and what stopped it."""
 
     where: str
-    """The last sighting, such as ``last seen entering eth0 on worker1``."""
+    """Where the packet was last captured, such as ``last seen entering eth0 on worker1``."""
     ended: PathNamespace
-    """The last IP stack that the request got to."""
+    """The last network namespace whose IP stack handled the request packet."""
     address: str = ""
-    """The request's destination there, after NAT."""
+    """The request packet's final destination address, after NAT."""
     nodes: frozenset[str] = frozenset()
-    """The names of the nodes that the packet got to."""
+    """The names of the nodes that the packet reached."""
     seen: tuple[str, ...] = ()
-    """All sightings, in order."""
+    """Lines of text that list, in order, the interfaces on which the packet and its reply were captured."""
     fault: NetworkFault | None = None
-    """``None`` if the packet was delivered, or was refused by its destination."""
+    """The network problem that stopped the packet; ``None`` if it was delivered, or its destination refused it."""
     certain: bool = False
-    """True if ``fault`` names the rule, route, link or setting responsible, and not only the place."""
+    """True if the responsible rule, route, interface or setting was found, not just the place where the packet was
+    lost.
+    """
     delivered: bool = False
     """True if the packet passed the server's routes and firewall."""
     in_balancer: bool = False
     """True if the request entered a load balancer and did not come out."""
     only_pings: bool = False
-    """True if the firewall that stopped a ping would let the connection's own packets pass."""
+    """True if a firewall rule blocked a test ping, but would not block the TCP connection that is being diagnosed."""
     forwarded: bool = False
-    """True if the packet was last in a node that should have forwarded it."""
+    """True if the packet last reached a node's host network namespace, which had to forward it."""
     left: bool = False
-    """True if the packet left for a host on which nothing was captured, and no error came back."""
+    """True if the packet was sent on to a host where no capture ran, and no ICMP error came back."""
     next_hop: str = ""
-    """The address to which the last IP stack handed the packet."""
+    """The packet's next hop (a gateway, or the destination itself) from the last network namespace that it reached."""
     is_routed: bool = False
     """True if the client's node has a route to the destination other than its default route."""
     further: tuple[NetworkFault, ...] = ()
-    """Firewall rules on other nodes that would stop the VXLAN traffic next."""
+    """Firewall rules on another node that would still block the VXLAN traffic once ``fault`` is fixed."""
     unread: str = ""
-    """Which firewall rules on the path could not be read or evaluated; empty if all of them let the packet pass."""
+    """A message about a firewall that may have dropped the packet, for example because its rules could not be read.
+
+    Empty if the firewall at the end of the packet's path is known to allow it.
+    """
 
 
 def explain(followed: FollowedPacket) -> PacketFate:
@@ -86,7 +95,7 @@ def explain(followed: FollowedPacket) -> PacketFate:
     if leg is request and delivered and (refusal or journey.plan.protocol != "tcp" or _is_overloaded(followed)):
         return replace(fate, delivered=True)
     if leg is request and refusal is not None and (refusal.seen.role == "reset" or journey.result == "refused"):
-        # Somebody else has refused it only if the server was watched, and never saw it.
+        # The refusal came from elsewhere only if a capture ran at the server, and did not see the request.
         watched = {address for space in journey.captures for address in journey.addresses(space)}
         is_intercepted = end.destination in journey.plan.servers and end.destination in watched
         return replace(fate, fault=_place(followed, leg, where, fate.unread)) if is_intercepted else fate
@@ -101,7 +110,7 @@ def explain(followed: FollowedPacket) -> PacketFate:
 
 
 def large_segments(followed: FollowedPacket, size: int) -> NetworkFault | None:
-    """Returns a rule on the path of a connection that works which stops its segments once they have ``size`` bytes."""
+    """Finds a firewall rule that allows a connection's small packets, but would block packets of ``size`` bytes."""
     for transit in (*followed.request.transits, *(followed.reply.transits if followed.reply is not None else ())):
         small = replace(transit, before=None)
         large = replace(small, packet=replace(transit.packet, size=size))
@@ -112,7 +121,10 @@ def large_segments(followed: FollowedPacket, size: int) -> NetworkFault | None:
 
 
 def after_handshake(followed: FollowedPacket) -> NetworkFault | None:
-    """Returns the rule that stopped the client's packets after the SYN: the only one on the path whose counter rose."""
+    """Finds the firewall rule that drops a client's packets after the TCP handshake has succeeded.
+
+    Returns ``None`` unless exactly one such rule on the path has a packet counter that increased during the test.
+    """
     suspects = []
     for transit in followed.request.transits:
         decision = replace(transit, packet=replace(transit.packet, established=True)).decision()
@@ -122,7 +134,7 @@ def after_handshake(followed: FollowedPacket) -> NetworkFault | None:
 
 
 def _tunnel_rules(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault]:
-    """Yields the rules of both nodes that block VXLAN between them, in either direction."""
+    """Yields the firewall rules that block VXLAN traffic between two nodes, on either node and in either direction."""
     journey = followed.journey
     for start in leg.tunnel[:1]:
         ends = (start.packet.source, start.packet.destination)
@@ -158,12 +170,15 @@ def _is_overloaded(followed: FollowedPacket) -> bool:
 
 
 def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[NetworkFault | None]:
-    """Yields the suspects in the order of their strength; ``None`` for each that is ruled out."""
+    """Yields the causes that explain the loss of a test packet, most convincing first.
+
+    A check that finds nothing yields ``None``, so the caller takes the first other value.
+    """
     journey, request, reply = followed.journey, followed.request, followed.reply
     # What drops a misdirected packet is not the cause, so NAT and routes come before everything else.
     yield from (stack.bad_translation(journey, one) for one in (*request.transits, *leg.tunnel))
     if leg is request and delivered and journey.refusal is not None:
-        # The server refused it, or a rule did in its place. Nothing that drops packets can be at fault.
+        # The server or a reject rule refused the request, so nothing that silently drops packets is the cause.
         decision = request.transits[-1].decision()
         if decision is not None and decision.outcome is FirewallOutcome.BLOCKS and decision.action == "rejects":
             yield _firewall(request.transits[-1], decision)
@@ -189,7 +204,10 @@ def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[N
 
 
 def _proven(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]:
-    """Yields the suspects whose state or counters prove that they stop the packet."""
+    """Yields the causes of a test packet's loss that are proven by configuration or by packet counters.
+
+    A check that finds nothing yields ``None``.
+    """
     yield first_detour(followed.journey, followed.request, leg)
     outer = [step for step in leg.tail if step.seen.tunnel]
     for last, tail in ((leg.transits[-1], leg.tail), *((transit, outer) for transit in leg.tunnel[-1:])):
@@ -216,7 +234,7 @@ def _firewall(transit: Transit, decision: Decision) -> NetworkFault:
 
 
 def _own_links(followed: FollowedPacket, transit: Transit) -> tuple[list[PathLink], list[PathLink]]:
-    """Returns the interfaces on which the packet came into the namespace, and the one on which it should leave."""
+    """Returns two lists: the interfaces on which a packet entered a namespace, and the one on which it should leave."""
     out = transit.routing.route.interface if transit.routing is not None and not transit.is_local else ""
     link = partial(followed.journey.link, transit.namespace)
     came = (transit.packet.in_port, transit.packet.in_interface)
@@ -224,13 +242,20 @@ def _own_links(followed: FollowedPacket, transit: Transit) -> tuple[list[PathLin
 
 
 def _at_last_sighting(tail: Sequence[PathStep], segment: list[PathLink]) -> tuple[list[PathLink], list[PathLink]]:
-    """Returns the same for a packet between two IP stacks."""
+    """Returns the interfaces at which a packet may have been dropped on its way to the next hop, as two lists.
+
+    The first holds the interface that the packet was last captured entering. The second holds the next interfaces on
+    its path, ``segment``, which it never reached. ``tail`` lists where it was captured on that path.
+    """
     entered = [one.link for one in tail[-1:] if not one.seen.outgoing]
     return entered, [one for one in segment if all(one != step.link for step in tail)][: 2 if tail else 1]
 
 
 def _ends(followed: FollowedPacket, transit: Transit) -> tuple[PathLink, PathLink | None] | None:
-    """Returns the interface that sends the packet on, and the one that should receive it if that was captured."""
+    """Returns the interface through which a packet leaves a namespace, and the next hop's interface.
+
+    The second is ``None`` if no capture ran at the next hop. Returns ``None`` if the packet has no outgoing interface.
+    """
     route = transit.routing.route if transit.routing is not None else None
     if transit.departure is not None:
         sender = transit.departure.link
@@ -242,7 +267,10 @@ def _ends(followed: FollowedPacket, transit: Transit) -> tuple[PathLink, PathLin
 
 
 def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathStep]) -> Iterator[NetworkFault | None]:
-    """Yields what keeps the packet from getting from ``transit`` to the next IP stack."""
+    """Yields the layer 2 problems that keep a packet from reaching its next hop, such as failed ARP or a down link.
+
+    A check that finds nothing yields ``None``.
+    """
     journey, ends = followed.journey, _ends(followed, transit)
     if ends is None:
         return
@@ -253,7 +281,7 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
         yield links.not_proxied(journey, transit)
         yield _no_neighbour(followed, transit, sender)
     segment = journey.segment(sender, owner)
-    # The sender's own MTU is no fault: it reports the packet as too big.
+    # Ignore the MTU if the packet never left: the sender would have got a "too big" error.
     yield from links.broken(journey, segment, transit.packet.size if transit.departure is not None else 0)
     if owner is None or (transit.routing is not None and len(transit.routing.claims) > 1):
         yield links.contested(transit, sender)
@@ -283,7 +311,7 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
 
 
 def _final_address(followed: FollowedPacket) -> str:
-    """Returns the request's destination after NAT, which may also happen inside the bridge that it last entered."""
+    """Returns a test packet's destination address after all NAT, including NAT in the last bridge that it entered."""
     for port, packet in _bridge_passes(followed, followed.request.tail[-1:], []):
         if (decision := _decide(followed, port.namespace, packet)) is not None and decision.rewritten is not None:
             return decision.rewritten[0]
@@ -300,7 +328,10 @@ def _decide(
 def _bridge_passes(
     followed: FollowedPacket, tail: Sequence[PathStep], segment: list[PathLink]
 ) -> Iterator[tuple[PathStep, FirewallPacket]]:
-    """Yields the packet as a bridge got it, if it entered that bridge and did not come out of the right port."""
+    """Finds the bridges that a packet entered, but did not leave through the expected port.
+
+    For each, yields the capture on the incoming port, and the packet as that bridge's firewall rules see it.
+    """
     for step in tail:
         ports = [one for one in segment if one.namespace == step.namespace and one.details.master and one != step.link]
         left = any(one.link in ports and one.seen.outgoing for one in tail)
@@ -312,7 +343,7 @@ def _bridge_passes(
 def _arp_filters(
     followed: FollowedPacket, transit: Transit, sender: PathLink, owner: PathLink | None
 ) -> Iterator[NetworkFault]:
-    """Yields the rules at either end that drop the ARP request or its reply, or their IPv6 counterparts."""
+    """Yields the firewall rules that drop ARP (or IPv6 neighbour discovery) between a sender and its next hop."""
     source, target = transit.routing.route.source if transit.routing is not None else "", transit.next_hop
     passes = [
         (sender, source, target, True),
@@ -336,7 +367,10 @@ def _arp_filters(
 
 
 def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) -> NetworkFault | None:
-    """Blames the route if nothing has its next hop's address, and the destination is not expected on that link."""
+    """Returns a routing problem if a packet's next hop does not answer ARP, and a wrong route is the likely reason.
+
+    Returns ``None`` if the destination is expected on that link, since it may simply be down.
+    """
     choice, journey = routes.choice_of(transit), followed.journey
     if choice is None or choice.route is None or not sender.details.up:
         return None
@@ -360,7 +394,10 @@ def _lookup(transit: Transit) -> str:
 
 
 def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]:
-    """Yields suspects that cannot be proven, but are the only ones left where the packet vanished."""
+    """Yields likely but unproven causes of a test packet's loss, such as an XDP program where it was last captured.
+
+    A check that finds nothing yields ``None``.
+    """
     journey, last = followed.journey, (leg.tunnel or leg.transits)[-1]
     ends = _ends(followed, last)
     segment = journey.segment(*ends) if ends is not None else []
@@ -373,7 +410,7 @@ def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | Non
             may_be_marked = decision is None or decision.mark != 0
             if may_be_marked and marked.rule is not None and marked.rule.mark and marked.rejects:
                 yield routes.blame_choice(last, marked, "probable: only packets with that firewall mark are affected")
-        if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:  # but its counter stood still
+        if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:  # but its counter did not increase
             decision = replace(decision, outcome=FirewallOutcome.MAY_BLOCK)
         if (
             decision is not None
@@ -395,25 +432,23 @@ def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | Non
 
 
 def _expected_node(followed: FollowedPacket, transit: Transit) -> str:
-    """Returns the name of the other node that has the packet's destination address, if it was capturing."""
+    """Returns the name of the remote node that hosts a packet's destination address; empty if no capture ran there."""
     journey = followed.journey
     owner = journey.owner(transit.destination, transit.departure.link) if transit.departure is not None else None
     return owner.namespace.node if owner is not None and owner.namespace.node_id != transit.namespace.node_id else ""
 
 
 def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> NetworkFault:
-    """Describes where the packet vanished, when no suspect there explains it."""
+    """Describes where a test packet was lost. This is the fallback if no specific cause was found."""
     last = (leg.tunnel or leg.transits)[-1]
     space, to, what, choice = last.namespace, last.destination, last.what, routes.choice_of(last)
     route = f"{space} uses {choice}" if choice is not None and choice.route is not None and not last.is_local else ""
     ends, refusal = _ends(followed, last), followed.journey.refusal
     tail = [one for one in leg.tail if bool(one.seen.tunnel) is last.is_tunnel]
     if last.departure is None and last.routing is not None and last.routing.next_mac == "" and ends is not None:
-        message = (
-            f"Nothing responds to {space} at {last.next_hop}: {_lookup(last)} on {ends[0].details.name} gets no reply."
-        )
+        message = f"{space} cannot reach {last.next_hop}: {_lookup(last)} on {ends[0].details.name} gets no reply."
         hint = (
-            "switches and hypervisors drop the MAC addresses of macvlan containers unless told otherwise"
+            "switches and hypervisors often drop frames from macvlan containers unless extra MAC addresses are allowed"
             if ends[0].details.kind == "macvlan"
             else ""
         )
@@ -426,14 +461,14 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
         or followed.journey.peer(final.link) is not None
     ):
         inside = final.namespace if final is not None else space
-        checked = unread or "no rule, route or link that was read there explains it"
+        checked = unread or "no cause was found in the firewall rules, routes or interfaces there"
         message = (
             f"The {what} to {to} vanish {'in' if inside.at else 'on'} {inside}{f': {where}' if leg.steps else ''}."
         )
         return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked, route if inside == space else "")
     node, other = final.namespace.node, _expected_node(followed, last)
     if refusal is not None and refusal.seen.role == "error" and not refusal.seen.outgoing:
-        if refusal.seen.prohibited or refusal.seen.source == to:  # a host that is up does not lack a route to itself
+        if refusal.seen.prohibited or refusal.seen.source == to:  # a host always has a route to itself
             firewall = "a firewall" if refusal.seen.prohibited else "probably a firewall"
             message = f"The {what} to {to} leave {node}, but {firewall} on {refusal.seen.source} rejects them."
             return NetworkFault(
@@ -449,11 +484,11 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
         message = f"The {what}{service} leave {node}, but never arrive on {other}."
         hint = "they are lost between the nodes: check the provider's firewall or security group, and the switches"
         if choice is not None and choice.is_special:
-            message = f"{message[:-1]}. {node} sends them by {choice}."
+            message = f"{message[:-1]}. {node} sends them using {choice}."
             cause, hint = FaultCause.PACKET_DROPPED, "either that route is wrong, or something beyond it drops them"
         elif last.is_tunnel and last.next_hop != to and to not in followed.journey.plan.node_addresses.values():
             message = (
-                f"{other} takes VXLAN packets at {to}, but they do not get there from {node}, via {last.next_hop}."
+                f"{other} expects VXLAN packets at {to}, but those from {node} (via {last.next_hop}) do not arrive."
             )
             cause, hint = (
                 FaultCause.NODE_ADDRESS,
@@ -465,18 +500,18 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
     hint = "they are lost beyond this node: at the destination, or on a firewall or router on the way"
     message = f"The {what} to {to} leave {node} on {final.seen.interface}, and nothing comes back."
     if choice is not None and choice.is_special and choice.route is not None and choice.route.gateway:
-        message = f"{message} {space} sends them by {choice}."
+        message = f"{message} {space} sends them using {choice}."
     unwatched = "the node that has this address could not be inspected" if to in followed.journey.plan.servers else ""
     return NetworkFault(FaultCause.NO_ANSWER, message, evidence=tuple(filter(None, (hint, unwatched, route))))
 
 
 def _unread(followed: FollowedPacket) -> str:
-    """Says which firewall at the end of the path is not known to let the packet pass."""
+    """Returns a message if the firewall where a test packet's path ends may have dropped it; else an empty string."""
     for leg in filter(None, (followed.request, followed.reply)):
         last = (leg.tunnel or leg.transits)[-1]
         if last.departure is None and not (leg is followed.reply and not leg.steps):
             decision = last.decision()
             if decision is None or decision.outcome is not FirewallOutcome.ACCEPTS:
                 why = decision.rule or decision.note if decision is not None else "its rules could not be read"
-                return f"the firewall of {last.namespace} is not ruled out: {why}"
+                return f"the firewall of {last.namespace} cannot be ruled out: {why}"
     return ""

@@ -1,4 +1,4 @@
-"""Puts the sightings of a test packet in order, and works out which interfaces lie between them."""
+"""Sorts the captures of a test packet into a path, and works out how the interfaces on that path are connected."""
 
 from __future__ import annotations
 
@@ -20,13 +20,16 @@ _OVERLAY_NAME, _SANDBOX_NAME = 10, 12
 
 @dataclass(frozen=True, slots=True)
 class PathNamespace:
-    """A network namespace on the packet's path. ``at`` names it for the probe, and is empty for the node's own."""
+    """A network namespace on a test packet's path.
+
+    ``at`` is a container ID or the name of one of Docker's namespaces. It is empty for the node's host namespace.
+    """
 
     node_id: str
     at: str = ""
     node: str = field(default="", compare=False)
     label: str = field(default="", compare=False)
-    """What it belongs to, such as ``web.1`` or ``overlay back``; empty for the node's own."""
+    """The namespace's display name, such as ``web.1`` or ``overlay backend``; empty for the node's host namespace."""
 
     def __str__(self) -> str:
         return f"{self.label} on {self.node}" if self.label else self.node
@@ -53,33 +56,34 @@ class PathNamespace:
 
 @dataclass(frozen=True, slots=True)
 class FollowPlan:
-    """The packet to send, and where to watch for it."""
+    """Describes a test packet to send, and the network namespaces in which to capture it."""
 
     client: PathNamespace
     protocol: str
     """``tcp``, ``udp`` or ``icmp``."""
     destination: str
     port: int = 0
-    """For a ping, the port of the connection that it stands in for."""
+    """The destination port. For a ping, this is the port of the connection that is being diagnosed."""
     size: int = 84
     namespaces: tuple[PathNamespace, ...] = ()
     servers: Mapping[str, str] = field(default_factory=dict)
-    """The addresses at which the packet may rightly end up, with the ID of each one's node."""
+    """Maps each valid final destination address, such as those of a service's tasks, to the ID of its node."""
     ports: frozenset[int] = frozenset()
-    """The ports that NAT may rightly change ``port`` to."""
+    """Valid destination ports after NAT, such as the target port of a published port."""
     node_addresses: Mapping[str, str] = field(default_factory=dict)
     data_port: int = 4789
     encrypted: bool = False
     held: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """By node ID, the addresses of all containers, each with the name of its namespace."""
+    """For each node ID, maps the IP address of every container on that node to the name of its network namespace."""
     attempts: int = 4
-    """How often the packet is sent if it gets a reply, to catch a loss that is not total. With 0 it is sent once, and
-    followed even then.
+    """Maximum number of times to send the packet, to catch intermittent loss. Sending stops at the first failure.
+
+    With 0, the packet is sent once, and its path is analyzed even if it gets a reply.
     """
     is_served: bool = True
-    """False if the destination is a node on which no process or publication has the port."""
+    """False if the destination is a node on which the port is neither published nor used by a listening process."""
     data_addresses: Mapping[str, str] = field(default_factory=dict)
-    """By node ID, the address at which a node gets VXLAN packets."""
+    """Maps node IDs to the addresses on which the nodes receive VXLAN packets (``--data-path-addr``)."""
     is_source_routed: bool = False
     """True if the client's own address needs no masquerading: its network is routed, or pings get a reply."""
     round_trip: float | None = None
@@ -97,7 +101,7 @@ class PathLink(NamedTuple):
 
 
 class PathStep(NamedTuple):
-    """A sighting of the packet, with its place."""
+    """One capture of a test packet, with the interface and network namespace where it was seen."""
 
     link: PathLink
     seen: PacketSighting
@@ -117,7 +121,11 @@ class PathStep(NamedTuple):
 
 @dataclass(frozen=True)
 class Journey:
-    """All that the captures saw of the packet with ``mark``, whose sender got ``result``."""
+    """Everything that was captured of one test packet and its reply, in all network namespaces.
+
+    ``mark`` is the source port or ping identifier that identifies the packet. ``result`` is the outcome that the sender
+    saw, such as ``timed out``.
+    """
 
     plan: FollowPlan
     captures: Mapping[PathNamespace, NamespaceCapture]
@@ -138,7 +146,7 @@ class Journey:
 
     @cached_property
     def refusal(self) -> PathStep | None:
-        """The first sighting of a TCP reset or an ICMP error for the packet."""
+        """The first capture of a TCP reset or ICMP error sent in response to the test packet, if any."""
         node_id = self.request[-1].namespace.node_id if self.request else ""
         return next(iter(_in_order(self.steps("reset", "error"), node_id)), None)
 
@@ -181,7 +189,10 @@ class Journey:
         return next((one for one in same if one.details.kind == "vxlan"), None)
 
     def owner(self, address: str, sender: PathLink) -> PathLink | None:
-        """Returns the interface that has ``address``, as ``sender`` means it: bridge addresses repeat on every node."""
+        """Returns the interface with the IP ``address`` that the interface ``sender`` would reach, if it is known.
+
+        Docker's bridge networks use the same addresses on every node, so those on other nodes are ignored.
+        """
         owners = [one for one in self.links if one.details.has_address(address) and one != sender]
         rightful = self.plan.servers.get(address, sender.namespace.node_id)
         for candidate in sorted(owners, key=lambda candidate: candidate.namespace.node_id != rightful):
@@ -190,7 +201,7 @@ class Journey:
         return None
 
     def is_node_local(self, link: PathLink) -> bool:
-        """Returns whether an interface is on one of Docker's bridge networks, which end at their node."""
+        """Returns whether an interface is on a Docker bridge network, which does not extend beyond its node."""
         bridge = self.bridge(self.peer(link)) or link
         return not bridge.namespace.at and DOCKER_BRIDGE.fullmatch(bridge.details.name) is not None
 
@@ -216,9 +227,10 @@ class Journey:
 
 
 def _in_order(steps: Iterable[PathStep], node_id: str) -> tuple[PathStep, ...]:
-    """Sorts sightings without comparing the clocks of different nodes. The packet starts on ``node_id``.
+    """Sorts the captures of a packet along its path, starting on the node ``node_id``.
 
-    Its TTL only falls. With each TTL, it is first on the node where it got that TTL.
+    The clocks of different nodes cannot be compared, so captures are sorted by decreasing TTL. Among those with the
+    same TTL, captures on the node where the packet was last seen come first. Timestamps are used only within a node.
     """
     ordered: list[PathStep] = []
     for _, group in groupby(sorted(steps, key=lambda one: -one.seen.ttl), lambda one: one.seen.ttl):

@@ -1,4 +1,4 @@
-"""Finds what stops a frame between two IP stacks: an interface, a bridge, a queueing discipline or ARP."""
+"""Finds layer 2 causes of packet loss: problems with an interface, a bridge, a queueing discipline or ARP."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _DEFAULT_POOLS = (("172.16.0.0/12", "/16"), ("192.168.0.0/16", "/20"))
 
 
 def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[NetworkFault]:
-    """Yields the faults of the interfaces in ``segment``. A cause comes before its effect, such as a lost carrier."""
+    """Yields the problems of the interfaces in ``segment``, such as being down or having an MTU below ``size``.
+
+    Root causes come before their symptoms: an interface that is down comes before its peer's lost carrier.
+    """
     for link in segment:
         if not link.details.up:
             fix = command_line("ip link set", link.details.name, "up")
@@ -53,9 +56,7 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
     apart = [one for one in siblings if one.details.mode != "bridge"]
     if len(siblings) > 1 and apart and journey.peer(siblings[0]) == journey.peer(siblings[1]):
         mode, space = apart[0].details.mode, apart[0].namespace
-        message = (
-            f"{apart[0]} is a macvlan interface in {mode} mode: it gets no frames from containers on the same parent."
-        )
+        message = f"{apart[0]} is a macvlan interface in {mode} mode: containers on the same parent cannot reach it."
         commands = (
             one.namespace.command(command_line("ip link set", one.details.name, "type", "macvlan", "mode", "bridge"))
             for one in apart
@@ -66,7 +67,7 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
     if len({(one.details.port, one.details.vni) for one in tunnels}) > 1:
         ends = " and ".join(f"{one} (port {one.details.port}, VNI {one.details.vni})" for one in tunnels)
         yield fault_in(tunnels[-1].namespace, FaultCause.VXLAN_BLOCKED, f"The VXLAN devices differ: {ends}.")
-    for link in sorted(segment, key=lambda one: one.details.kind == "bridge"):  # it follows its smallest port
+    for link in sorted(segment, key=lambda one: one.details.kind == "bridge"):  # a bridge inherits its ports' MTU
         if 0 < link.details.mtu < size - 4:  # drivers leave room for a VLAN tag
             message = (
                 f"{link}{_role(journey, link)} has an MTU of {link.details.mtu}, and drops packets of {size} bytes."
@@ -84,7 +85,7 @@ def _has_address(link: PathLink) -> bool:
 
 
 def _role(journey: Journey, link: PathLink) -> str:
-    """Says which container a bridge port belongs to, since its own name does not."""
+    """Returns text such as ``, the veth of web.1,`` to put after a veth's name in a message; otherwise empty."""
     peer = journey.peer(link) if not _has_address(link) else None
     return f", the veth of {peer.namespace.label}," if peer is not None and peer.namespace.label else ""
 
@@ -102,9 +103,10 @@ def _bridge_for(journey: Journey, port: PathLink, peer: PathLink | None) -> str:
 def traffic_control(
     journey: Journey, entered: Iterable[PathLink], not_left: Iterable[PathLink], *, counted: bool
 ) -> NetworkFault | None:
-    """Blames the ingress qdisc of an interface that the packet ``entered``, or an egress one that it has ``not_left``.
+    """Finds a tc qdisc that drops a packet, on an interface that it ``entered`` or should have left (``not_left``).
 
-    With ``counted``, it must have dropped packets. Otherwise any that can hold filters will do: a redirect counts none.
+    With ``counted``, the qdisc's drop counter must have increased. Otherwise any qdisc that can hold filters is
+    reported as a probable cause, because a filter that redirects packets does not count them as drops.
     """
     for link, is_ingress in (*((one, True) for one in entered), *((one, False) for one in not_left)):
         for queue in journey.captures[link.namespace].queues:
@@ -118,9 +120,9 @@ def traffic_control(
                 where = queue.kind if queue.kind in _FILTER_QDISCS else "root"
                 fix = command_line("tc qdisc del dev", queue.interface, where)
                 count = (
-                    f"it dropped or held back {queue.drops} during the test"
+                    f"packets that it dropped or queued during the test: {queue.drops}"
                     if counted
-                    else "nothing else there stops them"
+                    else "no other cause was found there"
                 )
                 fault = fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, fix, count)
                 return replace(fault, fix_warning="this also removes all of its filters, eBPF programs included")
@@ -128,17 +130,20 @@ def traffic_control(
 
 
 def xdp(links: Iterable[PathLink]) -> NetworkFault | None:
-    """Blames an XDP program, which drops packets before any capture sees them."""
+    """Reports the first of ``links`` that has an XDP program, which can drop packets before a capture sees them."""
     link = next((one for one in links if one.details.xdp), None)
     if link is None:
         return None
     message = f"The packets vanish at {link}, which has an XDP program."
     show = command_line("ip -d link show", link.details.name)
-    return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, "", f"{show} names the program")
+    return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, "", f"to identify the program, run {show}")
 
 
 def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFault | None:
-    """Returns a fault if the sender's neighbour entry for the next hop is not the MAC address of its owner."""
+    """Detects MAC address problems between the interface ``sender`` and its next hop's interface, ``owner``.
+
+    These are a duplicate MAC address, disabled ARP, and an ARP entry with the wrong MAC address.
+    """
     cached, address = transit.routing.next_mac if transit.routing is not None else None, transit.next_hop
     if sender.details.mac == owner.details.mac != "" and sender.details.kind in ("veth", "macvlan"):
         message = f"{sender} and {owner} have the same MAC address, {owner.details.mac}."
@@ -166,12 +171,12 @@ def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFau
 
 
 def contested(transit: Transit, sender: PathLink) -> NetworkFault | None:
-    """Compares the sender's neighbour entry for the next hop with the replies to a new ARP request."""
+    """Detects a duplicate IP address or a stale ARP entry for the next hop, from the replies to a fresh ARP request."""
     state, address = transit.routing, transit.next_hop
     if state is None or not state.claims or not state.next_mac:
         return None
     if len(state.claims) > 1:
-        message = f"Several hosts respond to {transit.namespace} for {address}: {' and '.join(state.claims)}."
+        message = f"Several hosts reply to ARP from {transit.namespace} for {address}: {' and '.join(state.claims)}."
         return fault_in(
             transit.namespace, FaultCause.DUPLICATE_ADDRESS, message, "", f"its packets go to {state.next_mac}"
         )
@@ -184,7 +189,7 @@ def contested(transit: Transit, sender: PathLink) -> NetworkFault | None:
 
 
 def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> NetworkFault | None:
-    """Returns a fault if a bridge sent the frame to another port than the one that leads to ``owner``."""
+    """Detects a bridge that sent a frame to the wrong port, instead of toward the destination interface ``owner``."""
     right = journey.peer(owner)
     used = [one.link for one in tail if one.seen.outgoing and journey.bridge(one.link) == journey.bridge(right)]
     if right is None or not right.details.master or len(used) != 1 or used[0] == right:
@@ -198,7 +203,10 @@ def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> N
 
 
 def unanswered(journey: Journey, address: str, owner: PathLink) -> NetworkFault | None:
-    """Returns why ``owner`` does not respond to ARP or neighbour discovery for its ``address``, if its state says."""
+    """Explains why the interface ``owner`` does not reply to ARP or neighbour discovery for its own ``address``.
+
+    Returns ``None`` if its configuration shows no reason.
+    """
     space, own = owner.namespace, owner.details
     if address in own.duplicates:
         message = f"{owner} does not use its address {address}: another host had it when it was added (dadfailed)."
@@ -226,7 +234,10 @@ def unanswered(journey: Journey, address: str, owner: PathLink) -> NetworkFault 
 
 
 def not_proxied(journey: Journey, transit: Transit) -> NetworkFault | None:
-    """Returns a fault if the sender expects a container on its own link, whose node does not respond in its place."""
+    """Detects missing proxy ARP or proxy NDP for a container on another node's bridge network.
+
+    The sender treats the container's address as on-link, so the container's node would have to reply on its behalf.
+    """
     address = transit.next_hop
     home = journey.plan.servers.get(address, transit.namespace.node_id)
     for step in journey.steps("arp request") if home != transit.namespace.node_id else ():
@@ -240,18 +251,18 @@ def not_proxied(journey: Journey, transit: Transit) -> NetworkFault | None:
         entry = command_line("ip -6 neigh replace proxy", address, "dev", name) if ":" in address else ""
         if is_off or entry:
             message = (
-                f"{transit.namespace} looks for {address} on its own link, but that container is behind a bridge of "
-                f"{space}, which does not respond for it."
+                f"{transit.namespace} sends {'NDP' if ':' in address else 'ARP'} requests for {address}, but that "
+                f"container is behind a bridge on {space}, which does not proxy them."
             )
             why = f"{setting_name(path)} is 0" if is_off else "it needs a proxy entry for that address"
             commands = "; ".join(filter(None, (sysctl(path, 1) if is_off else "", entry)))
-            advice = f"run {commands}; Docker's firewall rules must also admit packets that are routed to a container"
+            advice = f"run {commands}; Docker's firewall rules must also allow packets that are routed to a container"
             return fault_in(space, FaultCause.KERNEL_SETTING, message, "", why, advice)
     return None
 
 
 def foreign_subnet(journey: Journey, transit: Transit, sender: PathLink) -> NetworkFault | None:
-    """Returns a fault if a macvlan or ipvlan interface asks for a gateway in a subnet that its parent is not on."""
+    """Detects a macvlan or ipvlan network whose gateway is outside the subnet of its parent interface."""
     parent = journey.peer(sender) if sender.details.kind in LAN_DRIVERS else None
     if parent is None or transit.next_hop == transit.destination:
         return None
@@ -261,21 +272,21 @@ def foreign_subnet(journey: Journey, transit: Transit, sender: PathLink) -> Netw
     if not lan or any(within(transit.next_hop, text) for text in lan):
         return None
     own = next((text for text in sender.details.addresses if within(transit.next_hop, text)), "another subnet")
-    # A LAN may have a second subnet with its own router, but hardly one of those that Docker picks by itself.
+    # A LAN may have a second subnet with its own router, but that is unlikely to be one of Docker's default subnets.
     is_dockers = any(within(transit.next_hop, pool) and own.endswith(size) for pool, size in _DEFAULT_POOLS)
     is_dockers = is_dockers and any(within(transit.destination, text) for text in lan)
     if transit.routing is None or not (is_dockers or transit.routing.next_mac == "" or transit.routing.claims[1:]):
         return None
     message = (
         f"{sender} has {own}, but its parent {parent.details.name} is on {ip_interface(lan[0]).network}: "
-        f"{transit.next_hop} is no gateway there."
+        f"{transit.next_hop} is not a gateway on that network."
     )
     hint = f"create the {sender.details.kind} network on each node with the --subnet and --gateway of that LAN"
     return fault_in(sender.namespace, FaultCause.NO_ROUTE, message, "", hint)
 
 
 def no_hairpin(journey: Journey, port: PathLink, destination: str) -> NetworkFault | None:
-    """Returns a fault if NAT sends a container's packet back through the bridge ``port`` on which it came in."""
+    """Detects that NAT sends a container's packet back to it, but its bridge ``port`` has hairpin mode off."""
     sender, name = journey.peer(port) if port.details.master else None, port.details.name
     if sender is None or port.details.hairpin or not sender.details.has_address(destination):
         return None

@@ -1,4 +1,4 @@
-"""Finds the policy rule and the route behind a routing decision, and says when one of them is at fault."""
+"""Finds the policy rule (``ip rule``) and route that the kernel uses for a packet, and diagnoses routing problems."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _STANDARD_RULES = (PolicyRule(priority=0, table=_LOCAL_TABLE), PolicyRule(priori
 
 
 def fault_in(namespace: PathNamespace, cause: FaultCause, message: str, fix: str = "", *evidence: str) -> NetworkFault:
-    """Returns a fault whose ``fix`` has to run in ``namespace``."""
+    """Builds the description of a network problem in ``namespace``.
+
+    The shell command ``fix`` is wrapped so that it runs in that network namespace.
+    """
     node = namespace.node
     return NetworkFault(
         cause, message, FaultLocation(node), namespace.command(fix), node, tuple(filter(None, evidence))
@@ -28,7 +31,7 @@ def fault_in(namespace: PathNamespace, cause: FaultCause, message: str, fix: str
 
 @dataclass(frozen=True, slots=True)
 class RouteChoice:
-    """The rule and the route that decide where packets to ``address`` go. Neither is set if there is no route."""
+    """The policy rule (``ip rule``) and the route selected for packets to ``address``; ``None`` where none matches."""
 
     address: str
     rule: PolicyRule | None = None
@@ -44,7 +47,9 @@ class RouteChoice:
 
     @property
     def is_special(self) -> bool:
-        """True unless it is the main table's default route, or a route that the kernel added by itself."""
+        """True for a custom route or policy rule: anything but the main default route and the kernel's automatic
+        routes.
+        """
         route = self.route
         if self.by_policy or route is None:
             return self.by_policy
@@ -59,12 +64,12 @@ class RouteChoice:
 
     @property
     def removal(self) -> str:
-        """The command that stops this choice from applying."""
+        """The ``ip`` command that deletes this route or policy rule. A broad policy rule is overridden instead."""
         ip, rule = "ip -6" if ":" in self.address else "ip", self.rule
         if rule is not None and self.by_policy:
             if rule.kind or (rule.destination and not rule.inverted) or rule.priority < 2:
                 return f"{ip} {command_line('rule del pref', rule.priority, *_rule_text(rule).split())}"
-            # A wide rule serves other traffic, such as a VPN's.
+            # Do not delete a broad rule: other traffic, such as a VPN's, depends on it.
             return f"{ip} {command_line('rule add to', self.address, 'lookup', 'main', 'pref', rule.priority - 1)}"
         return f"{ip} route del {join(_route_arguments(self.route))}" if self.route is not None else ""
 
@@ -88,7 +93,7 @@ def _rule_text(rule: PolicyRule) -> str:
 
 
 def choose(state: RoutingState, packet: FirewallPacket, destination: str, *, marked: bool = False) -> RouteChoice:
-    """Repeats the kernel's route lookup. With ``marked``, rules for any firewall mark match."""
+    """Simulates the kernel's route lookup for a packet. With ``marked``, all ``fwmark`` selectors count as matching."""
     for rule in sorted(state.policy or _STANDARD_RULES, key=lambda one: one.priority):
         ports = ((rule.source_ports, packet.source_port), (rule.ports, packet.port))
         matches = (
@@ -115,7 +120,11 @@ def prefix_length(subnet: str) -> int:
 
 
 def choice_of(transit: Transit) -> RouteChoice | None:
-    """Returns how the packet was routed. A firewall mark explains a departure that the plain lookup does not."""
+    """Returns the policy rule and route that were used for a packet in one namespace; ``None`` if routes were not read.
+
+    If the packet left through an interface that only an ``fwmark`` rule explains, the packet is assumed to have had
+    that mark.
+    """
     if transit.routing is None:
         return None
     plain, marked = (choose(transit.routing, transit.packet, transit.destination, marked=one) for one in (False, True))
@@ -137,7 +146,7 @@ def blame_choice(transit: Transit, choice: RouteChoice, *evidence: str) -> Netwo
 
 
 def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
-    """Returns why the namespace refuses to route the packet, if it does."""
+    """Explains why a network namespace cannot route a packet, such as a missing route; ``None`` if nothing is found."""
     state, choice, space = transit.routing, choice_of(transit), transit.namespace
     if state is None or choice is None:
         return None
@@ -170,7 +179,10 @@ def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
 
 
 def _loopback_source(journey: Journey, transit: Transit, choice: RouteChoice) -> NetworkFault | None:
-    """Explains a connection to 127.0.0.1 that NAT sends elsewhere, as the routing mesh does, but that may not leave."""
+    """Detects a connection to 127.0.0.1 that is redirected by NAT, but dropped because ``route_localnet`` is off.
+
+    Swarm's routing mesh redirects connections to published ports in this way.
+    """
     space, dialled, route = transit.namespace, transit.packet.destination, choice.route
     if route is None or route.kind or transit.arrival is not None or not within(dialled, _LOOPBACK):
         return None
@@ -178,11 +190,12 @@ def _loopback_source(journey: Journey, transit: Transit, choice: RouteChoice) ->
     if settings.get(name, 1) or settings.get("ipv4/conf/all/route_localnet"):
         return None
     message = (
-        f"{space} does not pass {transit.what} for {dialled} on to {transit.destination}: {setting_name(name)} is 0."
+        f"{space} does not forward {transit.what} for {dialled} to {transit.destination}: {setting_name(name)} is 0."
     )
     # On other interfaces, the setting would open the node's loopback ports to its neighbours.
     fix = sysctl(name, 1) if route.interface == "docker_gwbridge" else ""
-    return fault_in(space, FaultCause.KERNEL_SETTING, message, fix, "the node's own address does not need that setting")
+    hint = "connecting to the node's IP address instead of localhost works without that setting"
+    return fault_in(space, FaultCause.KERNEL_SETTING, message, fix, hint)
 
 
 def _ignored_advertisements(journey: Journey, transit: Transit) -> str:
@@ -216,12 +229,15 @@ def _forwarding_off(journey: Journey, transit: Transit) -> NetworkFault | None:
         return None
     name = "ipv4/ip_forward" if name == own and not settings.get("ipv4/ip_forward", 1) else name
     cause = FaultCause.VIP_FORWARDING if space.at else FaultCause.FORWARDING_OFF
-    message = f"IP forwarding is off on {space}: it does not pass {transit.what} on to {transit.destination}."
+    message = f"IP forwarding is off on {space}: it does not forward {transit.what} to {transit.destination}."
     return fault_in(space, cause, message, sysctl(name, 1), f"{setting_name(name)} is 0")
 
 
 def setting_name(path: str) -> str:
-    """Returns the name that ``sysctl`` uses, which has slashes for the dots in an interface's name."""
+    """Converts a path below ``/proc/sys/net`` to a sysctl name, by swapping dots and slashes.
+
+    For example, ``ipv4/conf/eth0.5/rp_filter`` becomes ``net.ipv4.conf.eth0/5.rp_filter``.
+    """
     return "net." + path.translate(str.maketrans("./", "/."))
 
 
@@ -230,16 +246,20 @@ def sysctl(path: str, value: int) -> str:
 
 
 def _source_refused(journey: Journey, transit: Transit, state: RoutingState) -> NetworkFault | None:
-    """Explains a lookup that fails because of the packet's source: its address is ours, or fails ``rp_filter``."""
+    """Explains why the kernel drops an incoming packet because of its source address.
+
+    The address may be a loopback address, be assigned to the receiver itself, or fail the reverse path filter
+    (``rp_filter``).
+    """
     space, packet, back = transit.namespace, transit.packet, state.back
     if back is None:
         return None
     if within(packet.source, _LOOPBACK):
         message = f"{space} ignores {transit.what} from {packet.source}: no MASQUERADE rule has replaced that address."
-        hint = "Docker adds that rule for docker_gwbridge when it starts; the node's own address does not need it"
+        hint = "Docker adds that rule for docker_gwbridge at startup; connecting to the node's IP works without it"
         return fault_in(space, FaultCause.DOCKER_RULES_LOST, message, "", hint)
     if back.local:
-        message = f"{space} has the sender's address {packet.source} itself, so it ignores {transit.what} from there."
+        message = f"The sender's address {packet.source} is also assigned to {space}, which drops its {transit.what}."
         return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message)
     settings, name = journey.captures[space].settings, f"ipv4/conf/{packet.in_interface}/rp_filter"
     mode = max(settings.get(name, 0), settings.get("ipv4/conf/all/rp_filter", 0))

@@ -1,4 +1,4 @@
-"""Finds what stops or redirects a packet inside an IP stack, apart from routing: the firewall, NAT and the kernel."""
+"""Finds firewall rules, NAT rules and kernel settings that drop or redirect a test packet in a network namespace."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def firewall_fault(
 
 
 def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
-    """Returns a fault if NAT gave a request a destination or source that cannot work."""
+    """Detects a NAT rule that rewrites a test packet to a wrong destination, or to a source that cannot get replies."""
     plan, space, packet, decision = journey.plan, transit.namespace, transit.packet, transit.decision()
     rule = decision.rewrite if decision is not None else None
     fix, text = (rule.fix, rule.rule) if rule is not None else ("", "")
@@ -55,7 +55,7 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
             and address in {packet.destination, *plan.servers, *relays}
             and port in {packet.port, *plan.ports}
         )
-        # On a port that nothing else serves, somebody's own forwarding rule is what the client means.
+        # If nothing else serves the port, a custom port forwarding rule is probably what the client wants to reach.
         is_expected |= not transit.is_tunnel and not plan.is_served and packet.destination in packet.local_addresses
         # Docker's own rule is right as long as a container has the address.
         is_alive = address in plan.held.get(space.node_id, ()) or bool(space.at)
@@ -67,14 +67,14 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
     sent = transit.departure.seen.source if transit.departure is not None and not transit.is_tunnel else ""
     if sent and sent != packet.source and packet.source and sent not in packet.local_addresses:
         message = (
-            f"A NAT rule on {space} changes the source address to {sent}, which it does not have: no reply returns."
+            f"A NAT rule on {space} changes the source to {sent}, which is not a local address: replies cannot return."
         )
         return fault_in(space, FaultCause.FIREWALL, message, fix, text)
     return None
 
 
 def untranslated(transit: Transit) -> NetworkFault | None:
-    """Returns a fault if a NOTRACK rule keeps the packet from a NAT rule that would match it."""
+    """Detects a NOTRACK rule that makes a packet skip a NAT rule that would otherwise match it."""
     decision = transit.decision()
     if decision is None or (rule := decision.altered) is None or "NOTRACK" not in rule.rule.upper():
         return None
@@ -83,17 +83,19 @@ def untranslated(transit: Transit) -> NetworkFault | None:
 
 
 def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> NetworkFault | None:
-    """Returns a fault if the server replies from another address than the one that it was asked at."""
+    """Detects a server that replies from a different IP address than the one that the request was sent to."""
     source = reply.departure.seen.source if reply.departure is not None and reply.arrival is None else ""
     if request.arrival is None or source in ("", request.arrival.seen.destination, request.packet.destination):
         return None
     asked = request.arrival.seen.destination
-    message = f"{request.namespace} is asked at {asked}, but replies from {source}: the client discards such replies."
-    hint = "a UDP server that listens on all addresses replies from the first one of the route back"
+    message = (
+        f"{request.namespace} receives requests on {asked}, but replies from {source}: the client discards the replies."
+    )
+    hint = "a UDP server that listens on all addresses replies from the primary address of the outgoing interface"
     advice = (
-        f"bind the server or publish its port on {asked} alone, or use {source}"
+        f"bind the server or publish its port on {asked} only, or connect to {source}"
         if journey.plan.protocol == "udp"
-        else "a NAT rule changes it"
+        else "a NAT rule changes the source address"
     )
     return fault_in(
         request.namespace, FaultCause.NO_ROUTE, message, "", hint * (journey.plan.protocol == "udp"), advice
@@ -101,7 +103,7 @@ def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> Ne
 
 
 def wrong_reply_port(request: Transit, reply: Leg) -> NetworkFault | None:
-    """Returns a fault if a UDP server replies from another port, and NAT or a firewall does not let that reply in."""
+    """Detects a UDP server that replies from a different port, so that conntrack does not recognize the reply."""
     asked, first, last = (
         request.translated[1] if request.translated else request.packet.port,
         reply.steps[0],
@@ -116,21 +118,25 @@ def wrong_reply_port(request: Transit, reply: Leg) -> NetworkFault | None:
 
 
 def bypassed_translation(journey: Journey, transit: Transit, reply: Leg) -> NetworkFault | None:
-    """Returns a fault if ``transit`` changed only the request's destination, and the reply does not pass it."""
+    """Detects DNAT without SNAT, where the server's reply bypasses the network namespace that did the DNAT.
+
+    The DNAT is then never undone, so the client gets the reply from an unexpected address and discards it.
+    """
     space, source, last = transit.namespace, transit.packet.source, reply.transits[-1]
     if transit.translated is None or transit.departure is None or transit.departure.seen.source != source:
         return None
     if any(one.namespace == space for one in reply.transits):
         return None
     server, link = transit.destination, transit.departure.link.details
-    message = f"Replies from {server} bypass {space}, which keeps the client's address: the client discards them."
+    message = f"{space} does not SNAT the client's address, so replies from {server} bypass it and are discarded."
     if not space.is_balancer:
         if last.namespace != journey.plan.client or last.packet.source == journey.plan.destination:
             return None
         rule = join(("-s", source, "-d", server, "-j", "MASQUERADE"))
         fix = f"{'ip6tables' if ':' in source else 'iptables'} -t nat -I POSTROUTING {rule}"
         hint = (
-            f"it connects to {journey.plan.destination}, but the replies come from {last.packet.source} (hairpin NAT)"
+            f"the client connects to {journey.plan.destination}, "
+            f"but the replies come from {last.packet.source} (hairpin NAT)"
         )
         return fault_in(space, FaultCause.FIREWALL, message, fix, hint)
     if journey.captures[space].settings.get("ipv4/vs/conntrack") == 0:
@@ -145,7 +151,7 @@ def bypassed_translation(journey: Journey, transit: Transit, reply: Leg) -> Netw
 
 
 def not_masqueraded(journey: Journey, transit: Transit) -> NetworkFault | None:
-    """Returns a fault if a request left its node with the private address of a bridge network, and got no reply."""
+    """Detects a packet that left its node with a container's private address, because no MASQUERADE rule applied."""
     arrival, departure, source = transit.arrival, transit.departure, transit.packet.source
     if arrival is None or departure is None or departure.seen.source != source or not ip_address(source).is_private:
         return None
@@ -177,7 +183,10 @@ def clamp_command(address: str, mtu: int) -> str:
 
 
 def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]) -> Iterator[NetworkFault]:
-    """Yields the reasons, other than routes and firewall rules, for which the kernel dropped the packet here."""
+    """Yields reasons other than routes and firewall rules why the kernel dropped a packet in one network namespace.
+
+    Examples are a full conntrack table, an expired TTL, the MTU, an IPsec policy and a bad checksum.
+    """
     space, packet, capture = transit.namespace, transit.packet, journey.captures[transit.namespace]
     count, limit = (capture.settings.get(f"netfilter/nf_conntrack_{name}", 0) for name in ("count", "max"))
     if 0 < limit <= count:
@@ -207,7 +216,7 @@ def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]
 
 
 def _ipsec(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
-    """Yields an IPsec policy that blocks the packet, or wants it encrypted while the kernel counts failures."""
+    """Yields the IPsec policies that block a packet, or that require encryption while XFRM error counters increase."""
     space, packet, state = transit.namespace, transit.packet, transit.routing
     directions = ("out",) if transit.arrival is None else ("in",) if transit.is_local else ("fwd", "out")
     failures = [name for name in journey.captures[space].counters if name.startswith("Xfrm")]
@@ -231,14 +240,14 @@ def _expired(journey: Journey, transit: Transit, earlier: Sequence[Transit]) -> 
     leg = journey.reply if transit.packet.is_reply else journey.request
     sender, name = leg[0].namespace, "ipv4/ip_default_ttl"
     message = (
-        f"The TTL of the {transit.what} runs out on {transit.namespace}: they leave {sender} with {leg[0].seen.ttl}."
+        f"The TTL of the {transit.what} expires on {transit.namespace}: they leave {sender} with TTL {leg[0].seen.ttl}."
     )
     if (ttl := journey.captures[sender].settings.get(name, 64)) == leg[0].seen.ttl < 8:
         return fault_in(sender, FaultCause.KERNEL_SETTING, message, sysctl(name, 64), f"{setting_name(name)} is {ttl}")
     for other in earlier:
         if (decision := other.decision()) is not None and (rule := decision.altered) is not None:
             message = (
-                f"The TTL of the {transit.what} runs out on {transit.namespace}: a rule on {other.namespace} lowers it."
+                f"The TTL of the {transit.what} expires on {transit.namespace}: a rule on {other.namespace} lowers it."
             )
             return fault_in(other.namespace, FaultCause.FIREWALL, message, rule.fix, rule.rule, rule.note)
     return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", "a routing loop or a TTL rule lowers it")

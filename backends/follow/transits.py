@@ -1,4 +1,7 @@
-"""Derives from a journey each time that the packet passed through a namespace's IP stack: its routes and firewall."""
+"""Works out from packet captures which network namespaces sent, routed or received a test packet.
+
+Each such pass through a namespace's IP stack, with its routing and firewall, is a ``Transit``.
+"""
 
 from __future__ import annotations
 
@@ -17,20 +20,24 @@ _VXLAN_OVERHEAD = 50
 
 @dataclass(frozen=True, slots=True)
 class Transit:
-    """One pass through an IP stack. Without ``arrival`` the packet starts here; without ``departure`` it ends here."""
+    """One pass of a test packet through the IP stack (routing and firewall) of a network namespace.
+
+    ``arrival`` and ``departure`` are the captures of the packet entering and leaving. ``arrival`` is ``None`` if the
+    packet was sent from this namespace, and ``departure`` is ``None`` if it was not seen leaving.
+    """
 
     namespace: PathNamespace
     packet: FirewallPacket
     arrival: PathStep | None = None
     departure: PathStep | None = None
     is_tunnel: bool = False
-    """True for the outer packet of VXLAN."""
+    """True if ``packet`` is the outer VXLAN packet that carries the test packet."""
     translated: tuple[str, int] | None = None
-    """The destination after NAT, if it is known to differ."""
+    """The destination address and port after NAT; ``None`` if NAT is not known to have changed them."""
     routing: RoutingState | None = None
     rules: Rules | None = None
     before: Rules | None = None
-    """The rules before the packet was sent again, for their counters."""
+    """An earlier reading of the firewall rules, taken before the packet was resent, for comparing packet counters."""
 
     @property
     def destination(self) -> str:
@@ -42,7 +49,7 @@ class Transit:
 
     @property
     def is_local(self) -> bool:
-        """True if the packet is for this namespace itself."""
+        """True if the packet arrived in this network namespace and is addressed to it, rather than being forwarded."""
         return self.arrival is not None and self.routing is not None and self.routing.route.local
 
     @property
@@ -64,16 +71,18 @@ class Transit:
 
 @dataclass(frozen=True, slots=True)
 class Leg:
-    """One direction of a packet's journey."""
+    """The path of a test packet in one direction: either the request to the server, or the reply to the client."""
 
     steps: tuple[PathStep, ...] = ()
     transits: tuple[Transit, ...] = ()
     tunnel: tuple[Transit, ...] = ()
-    """If the packet was last seen entering a VXLAN tunnel, the transits of the outer packet."""
+    """The path of the outer VXLAN packet, if the test packet was last seen entering a VXLAN tunnel."""
 
     @property
     def tail(self) -> tuple[PathStep, ...]:
-        """The sightings from the last transit's departure on."""
+        """The captures of the packet since it left the last namespace that sent or routed it; empty if it did not
+        leave.
+        """
         departure = self.transits[-1].departure
         return self.steps[self.steps.index(departure) :] if departure is not None else ()
 
@@ -89,7 +98,12 @@ def request_leg(journey: Journey) -> Leg:
 
 
 def reply_leg(journey: Journey, request: Leg) -> Leg | None:
-    """Returns the reply's leg. If no reply was seen, it consists of the reply that the server would have sent."""
+    """Returns the path of the reply to a test packet, from the server back to the client.
+
+    If the request reached the server but no reply was captured, the path holds only the packet that the server would
+    have sent, so that its routes and firewall can still be checked. Returns ``None`` if neither the request arrived nor
+    a reply was captured.
+    """
     last = request.transits[-1]
     if last.arrival is not None and last.departure is None and last.destination in journey.addresses(last.namespace):
         sent = last.packet

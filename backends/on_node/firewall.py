@@ -1,4 +1,4 @@
-"""Reads the firewall rules of the current network namespace: nftables, and both kinds of iptables."""
+"""Reads the firewall rules of the current network namespace: nftables, iptables-nft and iptables-legacy."""
 
 import errno
 import ipaddress
@@ -15,7 +15,7 @@ from typing import Any
 from backends.on_node import dockerd, netlink
 from backends.on_node.namespaces import read
 
-#: Most characters reported of one program's output, and of one set. A one-shot task's log holds 8 MB.
+#: Maximum characters reported per program and per set. The response may have to fit in a swarm task's 8 MB log.
 _MAX_TEXT, _MAX_SET = 600000, 60000
 _MAX_SETS = 16
 _TIMEOUT = 4.0
@@ -38,7 +38,7 @@ def _which(program: str) -> str:
 
 
 def _run(commands: "dict[str, list[str]]") -> "dict[str, str]":
-    """Runs commands side by side. Returns the output of those that succeeded."""
+    """Runs commands in parallel. Returns the output of each successful command, under its key in ``commands``."""
     running, outputs, deadline = {}, {}, time.monotonic() + _TIMEOUT
     for key, command in commands.items():
         try:
@@ -63,7 +63,10 @@ def _run(commands: "dict[str, list[str]]") -> "dict[str, str]":
 
 
 def _nft_chains() -> "dict[tuple[str, str], set[str]]":
-    """Returns the names of the kernel's nftables chains by family and table. Needs no program. Raises ``OSError``."""
+    """Returns the names of the kernel's nftables chains, by family and table.
+
+    Uses netlink, so ``nft`` need not be installed. Raises ``OSError``.
+    """
     chains = {}  # type: dict[tuple[str, str], set[str]]
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER) as sock:
         sock.settimeout(_TIMEOUT)
@@ -87,7 +90,10 @@ def _nft_chains() -> "dict[tuple[str, str], set[str]]":
 
 
 def _legacy_bridge_tables() -> "list[str]":
-    """The kernel does not list these tables, and asking for one would load its module."""
+    """Returns the ebtables-legacy tables whose kernel modules are loaded.
+
+    The kernel has no list of these tables, and querying a table with ``ebtables`` would load its module.
+    """
     return [table for table in ("filter", "nat", "broute") if os.path.isdir("/sys/module/ebtable_" + table)]
 
 
@@ -96,9 +102,10 @@ def _is_nft(program: str) -> bool:
 
 
 def _legacy_ebtables(unread: "list[str]") -> "dict[str, str]":
-    """Returns the rules of ebtables-legacy in the format of ``ebtables-save``, by the command that changes them.
+    """Returns ``{command name: rules}`` for ebtables-legacy, with the rules in the format of ``ebtables-save``.
 
-    ``ebtables-legacy-save`` is of no use: on Debian it runs ``ebtables``, and so lists the tables of nftables.
+    Error messages are appended to ``unread``. ``ebtables-legacy-save`` cannot be used: on Debian it runs ``ebtables``,
+    and so lists the nftables tables instead.
     """
     tables = _legacy_bridge_tables()
     command = "ebtables-legacy" if _is_nft("ebtables") or _which("ebtables-legacy") else "ebtables"
@@ -118,9 +125,10 @@ def _legacy_ebtables(unread: "list[str]") -> "dict[str, str]":
 
 
 def _save_programs(families: "set[str]", unread: "list[str]") -> "dict[str, str]":
-    """Returns the programs that list iptables rules, by the command that changes these rules.
+    """Maps each iptables variant that may have rules here to the program that lists those rules.
 
-    ``families`` are those that have nftables tables.
+    An example is ``{"iptables-legacy": "iptables-legacy-save"}``. ``families`` are the address families that have
+    nftables tables. If a program is missing, a message is appended to ``unread``.
     """
     programs = {}
     for family, (name, legacy_tables) in _PROGRAMS.items():
@@ -143,7 +151,11 @@ def _tables(saved: str) -> "dict[str, str]":
 
 
 def _native(tables: "set[tuple[str, str]]", unread: "list[str]") -> str:
-    """Returns ``tables`` as ``nft -a list ruleset`` prints them. The elements of a large set are replaced by ``?``."""
+    """Returns the given nftables tables as ``nft -a list ruleset`` prints them.
+
+    The elements of a large set are replaced by ``?``. For a table that cannot be read, a message is appended to
+    ``unread``.
+    """
     listed, texts = _run({"": ["nft", "-a", "list", "ruleset"]}).get("", ""), {}
     for match in re.finditer(r"(?ms)^table (\S+) (\S+) \{.*?^\}\n", listed):
         text = re.sub(
@@ -176,7 +188,7 @@ def _container_subnets() -> "list[str]":
 
 
 def rules() -> "dict[str, Any]":
-    """Returns the rules as a ``responses.Rules`` dict."""
+    """Returns the firewall rules of the current network namespace, with the fields of ``responses.Rules``."""
     unread = []  # type: list[str]
     try:
         chains = _nft_chains()

@@ -1,6 +1,7 @@
-"""Records every interface on which one test packet and its reply appear, in several network namespaces at once.
+"""Captures a test packet and its reply on every interface that they cross, in several network namespaces at once.
 
-The packet is recognized by its mark: its source port, or for a ping its identifier. NAT and VXLAN keep both.
+The packet is recognized by its source port, or for a ping by its ICMP identifier, since NAT and VXLAN preserve both.
+This module calls that number the "mark". It is not a firewall mark.
 """
 
 import contextlib
@@ -19,7 +20,7 @@ from backends.on_node.procfs import network_counters
 from backends.on_node.server import write_part
 from backends.on_node.sniffing import attach
 
-#: Number of consecutive marks that one capture matches. The first is a multiple of it.
+#: Number of consecutive marks that one capture matches. The first mark must be a multiple of this number.
 MARKS = 32
 _ALL, _IP, _IP6, _ARP = 3, 0x0800, 0x86DD, 0x0806
 _PROTOCOLS = {6: "tcp", 17: "udp", 1: "icmp", 58: "icmp"}
@@ -31,7 +32,11 @@ _stop = {}  # type: dict[int, threading.Event]
 
 
 def _filter(mark: int, data_port: int) -> "list[tuple[int, int, int, int]]":
-    """Returns a BPF program for TCP and UDP with the mark as a port, also inside VXLAN, and for ICMP and ARP."""
+    """Returns a BPF program that captures test packets, as well as all ICMP and ARP packets.
+
+    A test packet has a port in the range of ``MARKS`` ports that starts at ``mark``. It is also matched inside VXLAN
+    packets to ``data_port``.
+    """
     half, byte, header, half_behind, index, equal, mask, jump = 0x28, 0x30, 0xB1, 0x48, 0x01, 0x15, 0x54, 0x05
     lines = [(half, 0xFFFFF000), (equal, _ARP, "yes", ""), (equal, _IP6, "", "four")]  # type: list[Any]
     lines += [(index, 40), (byte, 6), (jump, 0, "protocol", "")]
@@ -64,7 +69,7 @@ def _filter(mark: int, data_port: int) -> "list[tuple[int, int, int, int]]":
 
 
 def _headers(data: bytes) -> "tuple[dict[str, Any], bytes]":
-    """Parses an IP packet into the fields of a ``PacketSighting`` and its payload."""
+    """Parses an IP packet. Returns a dict of header fields (addresses, ports, TTL and so on), and the IP payload."""
     if data[0] >> 4 == 6:
         family, ends, rest = socket.AF_INET6, (data[8:24], data[24:40]), data[40:]
         protocol, ttl, size = data[6], data[7], 40 + int.from_bytes(data[4:6], "big")
@@ -78,7 +83,10 @@ def _headers(data: bytes) -> "tuple[dict[str, Any], bytes]":
 
 
 def _parse(data: bytes, kind: int, data_port: int) -> "dict[str, Any]":
-    """Returns the fields of a ``PacketSighting`` that the packet itself gives. Raises an error if it is too short."""
+    """Parses a captured packet with the EtherType ``kind`` into a dict of ``PacketSighting`` fields.
+
+    VXLAN packets to ``data_port`` are unwrapped. Raises an exception if the packet is truncated.
+    """
     if kind == _ARP:
         sender, target = socket.inet_ntoa(data[14:18]), socket.inet_ntoa(data[24:28])
         return {"role": "arp request" if data[7] == 1 else "arp reply", "source": sender, "destination": target}
@@ -120,7 +128,7 @@ def _sighting(sock: socket.socket, mark: int, data_port: int) -> "dict[str, Any]
 
 
 class _NamespaceTap:
-    """The capture in one namespace."""
+    """Captures test packets on all interfaces of one network namespace."""
 
     def __init__(self, name: str, mark: int, data_port: int) -> None:
         enter(name)
@@ -134,14 +142,17 @@ class _NamespaceTap:
         return self.sock.fileno()
 
     def add(self, sighting: "dict[str, Any] | None") -> None:
-        """Keeps the first of equal sightings, such as a retransmission. ARP may fill only half of the list."""
+        """Records a captured packet, unless it is a duplicate such as a retransmission.
+
+        The number of records is limited. ARP packets may use only half of them, so that test packets still fit.
+        """
         if sighting is not None and len(self.sightings) < (
             _MAX_SIGHTINGS if "mark" in sighting else _MAX_SIGHTINGS / 2
         ):
             self.sightings.setdefault(repr(sorted(dict(sighting, at=0, size=0).items())), sighting)
 
     def result(self) -> "dict[str, Any]":
-        """Returns the fields of a ``NamespaceCapture``."""
+        """Returns the captured packets, with the namespace's interfaces, drop counters, qdiscs and sysctl settings."""
         enter(self.name)
         drops = {(one["interface"], one["kind"]): one["drops"] for one in self._queues}
         queues = [dict(q, drops=q["drops"] - drops.get((q["interface"], q["kind"]), 0)) for q in routing.queues()]
@@ -157,7 +168,10 @@ class _NamespaceTap:
 
 
 def follow(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Captures in ``request["namespaces"]`` until ``unfollow``. Returns the fields of ``FollowResult``."""
+    """Captures test packets in each of ``request["namespaces"]``, until ``unfollow`` is called.
+
+    Returns the fields of ``FollowResult``.
+    """
     mark, data_port, captures = request["mark"], request["data_port"], []
     stop, end = _stop.setdefault(mark, threading.Event()), time.monotonic() + request["limit"]
     try:
@@ -174,7 +188,7 @@ def follow(request: "dict[str, Any]") -> "dict[str, Any]":
             for capture in readable:
                 capture.add(_sighting(capture.sock, mark, data_port))
         results = {}
-        for capture in captures if last_round else ():  # a capture that ran out of time proves nothing
+        for capture in captures if last_round else ():  # a capture that timed out may have missed packets
             with contextlib.suppress(OSError):
                 results[capture.name] = capture.result()
         return {"namespaces": results}
@@ -190,10 +204,13 @@ def unfollow(request: "dict[str, Any]") -> "dict[str, Any]":
 
 
 def send(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Sends the test packet with one mark after another, until it fails. Returns the fields of ``SentPacket``."""
+    """Sends a test packet up to ``request["attempts"]`` times, and stops at the first attempt that fails.
+
+    Each attempt uses a different source port or ping identifier (its "mark"). Returns the fields of ``SentPacket``.
+    """
     host, protocol, limit = request["destination"], request["protocol"], request["limit"]
     family, result = socket.AF_INET6 if ":" in host else socket.AF_INET, ""
-    # A port that conntrack still knows from an earlier test would be replaced by NAT, and the packet lost from sight.
+    # If conntrack still had an entry for the port, NAT would change the port, and the capture would miss the packet.
     for mark in random.sample(range(request["mark"], request["mark"] + MARKS), min(request["attempts"] or 1, MARKS)):
         if protocol == "icmp":
             result = sending.ping([host], request["size"], limit, 1, mark)[0]["result"]

@@ -68,7 +68,7 @@ function first(path,    line) {
     return line
 }
 
-# Returns the number after a word that begins a line.
+# Returns the value on the line of a file that starts with the given word, or 0 if there is no such line.
 function after(path, word,    line, found) {
     found = 0
     while ((getline line < path) > 0)
@@ -101,7 +101,7 @@ function find(    root, command, line, parts, count, i, name, path, process, beg
             sub(/\.scope$/, "", name)
             if (length(name) == 64 && name !~ /[^0-9a-f]/) break
         }
-        if (i >= count || process == 0) continue # 0: of another node on this kernel
+        if (i >= count || process == 0) continue # PID 0: the process belongs to another node that shares this kernel
         name = substr(name, 1, 12)
         there[name] = 1
         if (name in group && !(name in oldest) && !(name in again)) continue
@@ -129,15 +129,15 @@ function find(    root, command, line, parts, count, i, name, path, process, beg
         network[parts[2]] = parts[1]
     }
     close(command)
-    for (name in oldest) # the node's own network is not that of a container
+    for (name in oldest) # report no traffic for containers on the host network
         if (network[proc "/" pid[name] "/net/dev"] == network[proc "/self/net/dev"]) pid[name] = "none"
 }
 
-# Returns the fields of node_reports.ContainerCounters; the cached ones if the container has used no CPU since.
+# Returns the fields of node_reports.ContainerCounters. Reuses the last values if the container has been idle since.
 function read(name,    usage, line, parts, count, i, bytes, device, most, periods) {
     usage = version == 1 ? first(place("cpu", name)) : after(place("cpu", name), "usage_usec") "000"
     if (usage == used[name] && usage !~ /000000$/ && now < complete[name]) return reported[name] # ticks miss short bursts
-    if (usage + 0 < used[name] + 0) { again[name]; search = 0 } # it was started again: another process is its oldest
+    if (usage + 0 < used[name] + 0) { again[name]; search = 0 } # the container restarted, so look up its PID again
     used[name] = usage
     if (now >= complete[name]) {
         complete[name] = now + 10 + 10 * rand()

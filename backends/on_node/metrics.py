@@ -13,7 +13,7 @@ from backends.on_node.procfs import PROC, content, socket_rows, status
 from backends.on_node.protocol import requests, write
 
 CGROUPS = "/sys/fs/cgroup"
-#: Seconds without input before it exits: the connection is dead.
+#: Seconds without input after which the connection counts as dead, and the collector exits.
 SILENCE = 60
 #: Approximate seconds between reads of values that rarely change.
 RARELY = 15.0
@@ -21,11 +21,11 @@ RARELY = 15.0
 TIME_WAIT, STILL = 60.0, 600.0
 #: Maximum connections reported per container; the kernel's counters give the real total.
 MAX_CONNECTIONS = 5000
-#: CPU seconds spent on sockets before metrics get another turn.
+#: Maximum CPU seconds spent reading sockets in one go, so that the CPU and memory reports are not delayed.
 PART = 0.05
 #: Maximum length of a command line, in characters.
 WIDTH = 1000
-#: Files of a container's control group, with version 1 and 2.
+#: Paths of a container's cgroup files, for cgroup v1 and v2.
 FILES = {
     "cpu": ("/cpuacct%s/cpuacct.usage", "%s/cpu.stat"),
     "memory": ("/memory%s/memory.usage_in_bytes", "%s/memory.current"),
@@ -206,13 +206,13 @@ class WatchedContainer:
 
 
 class Table:
-    """What was last read from one of a container's socket tables, such as /proc/PID/net/tcp."""
+    """Cached contents of one of a container's socket tables, such as ``/proc/PID/net/tcp``."""
 
     def __init__(self) -> None:
         self.in_use, self.until = 0, float("inf")
         self.quiet = True  # only listeners
         self.listens = set()  # type: set[tuple[str, str]]
-        self.known = {}  # type: dict[tuple[str, str, str], bool] # whether they were closed when they were reported
+        self.known = {}  # type: dict[tuple[str, str, str], bool] # reported connections: true if in TIME_WAIT
 
 
 class Sockets:
@@ -465,9 +465,8 @@ class Program:
         if not self.turn:
             self.node.find(now)
             ended = [name for name in self.sockets if name and name not in self.node.containers]
-            gone = [
-                name for name in ended if self.sockets.pop(name).listens is not None
-            ]  # only those that were reported
+            # A container is reported as gone only if its sockets were reported before.
+            gone = [name for name in ended if self.sockets.pop(name).listens is not None]
             self.turn = list(self.node.containers.values()) + [self.own]
         changed = {}
         while self.turn and time.process_time() < self.traffic.began + PART:

@@ -15,7 +15,7 @@ _NETWORK = 0x40000000  # CLONE_NEWNET
 
 #: Docker's named namespaces. PID 1 is the node's init, even in a helper container.
 NETNS_DIR = "/proc/1/root/run/docker/netns"
-#: Symbolic links that are followed in one path, as by the kernel.
+#: Maximum number of symlinks followed in one path; the kernel has the same limit.
 _MAX_LINKS = 40
 _FILE_TYPES = {stat.S_IFIFO: "a FIFO", stat.S_IFDIR: "a directory", stat.S_IFSOCK: "a socket"}
 
@@ -67,7 +67,10 @@ def read_in_container(root: str, path: str, limit: int) -> "tuple[str, str]":
 
 
 def denied_user(pids: "list[int]", path: str) -> str:
-    """Returns the ID of a user that runs one of a container's processes, and may not read its file ``path``."""
+    """Returns the UID of a container process that lacks permission to read the container's file ``path``.
+
+    ``pids`` are the container's processes. Returns an empty string if no such process is found.
+    """
     try:
         descriptor = _locate("/proc/%d/root" % pids[0], path)
     except OSError:

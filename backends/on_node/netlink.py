@@ -88,7 +88,10 @@ def to_text(data: "bytes | None") -> str:
 
 
 def links(*, details: bool = False) -> "list[dict[str, Any]]":
-    """Returns this namespace's interfaces as ``responses.NetInterface`` dicts, or as ``LinkDetails`` dicts."""
+    """Returns the interfaces of the current network namespace, as ``responses.NetInterface`` dicts.
+
+    With ``details``, they have the additional fields of ``LinkDetails``, such as the MAC address.
+    """
     interfaces = {}  # type: dict[int, dict[str, Any]]
     for fixed, attributes in dump_all(_LINK):
         index = struct.unpack_from("=i", fixed, 4)[0]
@@ -169,10 +172,8 @@ def neighbours(family: int = socket.AF_INET, index: int = 0) -> "dict[str, str]"
     for fixed, attributes in dump_all(_NEIGHBOUR, family):
         if index and struct.unpack_from("=i", fixed, 4)[0] != index:
             continue
-        mac, times = (
-            _mac(attributes.get(2)),
-            attributes.get(3, b""),
-        )  # hundredths of a second since it was confirmed, and used
+        # ``times`` holds the hundredths of a second since the entry was last confirmed, and since it was last used.
+        mac, times = _mac(attributes.get(2)), attributes.get(3, b"")
         if 1 in attributes and (mac or len(times) < 8 or struct.unpack_from("=I", times, 4)[0] < _RECENT):
             macs[to_address(attributes[1])] = mac
     return macs

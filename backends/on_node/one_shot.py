@@ -1,7 +1,10 @@
-"""The program of a one-shot task: runs a helper container on its node, and copies the container's output to its log.
+"""Main program of a temporary swarm task that diagnoses a node to which dnet-tui cannot connect.
 
-Its arguments are the parts of one text, which is compressed JSON in Base64. Each line that it prints is a serial number
-and up to ``_CHUNK`` bytes of output in Base64, since the engine splits longer lines.
+It starts a privileged container on the node, and copies the container's output to the task's log, where dnet-tui reads
+it. The job description is compressed JSON in Base64, split across the command-line arguments.
+
+Each printed line has a serial number and up to ``_CHUNK`` bytes of output in Base64. The limit is needed because Docker
+splits longer log lines.
 """
 
 import base64
@@ -19,7 +22,7 @@ _ENDINGS = (signal.SIGTERM, signal.SIGALRM)
 
 
 class DockerSocket:
-    """The node's Docker API. With HTTP/1.0, a response ends with its connection."""
+    """A minimal client for the node's Docker API. It uses HTTP/1.0, so a response ends when the connection closes."""
 
     def __init__(self, path: str) -> None:
         self._path = path
@@ -52,7 +55,10 @@ class DockerSocket:
 
 
 def _start(engine: DockerSocket, job: "dict[str, Any]") -> Any:
-    """Starts the container like ``backends.probe.helper.run``, and returns its standard streams."""
+    """Imports the image in ``job``, starts a container from it, and returns the container's attached stdin and stdout.
+
+    The steps are the same as in ``backends.probe.helper.run``.
+    """
     url = "/images/create?fromSrc=-&changes=LABEL+%s%%3D1" % job["label"]
     imported = engine.call("POST", url, base64.b64decode(job["image"]), "x-tar")
     image = imported.get("status", "")
@@ -77,10 +83,11 @@ def _copy(streams: Any) -> None:
 
 
 def main() -> None:
-    # A container that has started ends with this process. Until then, a signal has to wait.
+    # A running container exits when this process does, but one that was only created would stay behind. So signals
+    # are blocked until the container has started.
     signal.pthread_sigmask(signal.SIG_BLOCK, _ENDINGS)
     for number in _ENDINGS:
-        signal.signal(number, lambda *_: sys.exit("its time is up"))
+        signal.signal(number, lambda *_: sys.exit("time limit reached"))
     job = json.loads(zlib.decompress(base64.b64decode("".join(sys.argv[1:]))).decode())
     signal.alarm(job["seconds"])
     engine = DockerSocket(job["socket"])

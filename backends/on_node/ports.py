@@ -17,7 +17,7 @@ _RESULTS = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "timed out"}
 _CLOSE_TIMEOUT, _UNACKNOWLEDGED = 1.0, (4, 9, 11)
 #: Asks for the name servers of the root, without recursion. DNS servers ignore empty datagrams.
 _DNS_QUERY = b"dn\0\0\0\1\0\0\0\0\0\0\0\0\2\0\1"
-#: Seconds in which a server that turns a client away has closed the connection.
+#: Seconds to wait for a server that rejects the client to close the connection.
 _GREETING_TIMEOUT = 0.05
 _listeners = []  # type: list[socket.socket]
 
@@ -80,7 +80,10 @@ def _is_closed(sock: socket.socket) -> bool:
 
 
 def _stalls(sock: socket.socket) -> bool:
-    """Closes our side, which takes no data, and returns whether the peer's kernel fails to acknowledge that."""
+    """Sends a FIN, and returns True if the peer does not acknowledge it in time.
+
+    This tests whether packets get through after the handshake, without sending any data to the application.
+    """
     with contextlib.suppress(OSError):  # the peer may have reset it
         sock.shutdown(socket.SHUT_WR)
     end = time.monotonic() + _CLOSE_TIMEOUT
@@ -138,14 +141,14 @@ def _bind(sockets: "list[socket.socket]", kind: int, ports: "list[int]") -> "dic
 
 
 def listen(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Listens on the TCP ports ``request["ports"]``, and frees those of the previous request."""
+    """Listens on the TCP ports in ``request["ports"]``, after closing the listeners from the previous call."""
     while _listeners:
         _listeners.pop().close()
     return {"problems": _bind(_listeners, socket.SOCK_STREAM, request["ports"])}
 
 
 def receive(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Waits for the UDP test packets of ``mark``. Returns the fields of ``responses.SniffResult``.
+    """Waits for the UDP test packets that another node sends with ``mark()``. Returns ``responses.SniffResult`` fields.
 
     Uses a raw socket if permitted, because that works even if Docker has already bound a port. Otherwise it binds each
     port, which fails if the port is in use.

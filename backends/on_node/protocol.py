@@ -27,9 +27,11 @@ def write(message: "dict[str, Any]") -> None:
 def requests(
     silence: int, due: "Callable[[], float]" = lambda: float("inf"), **hello: object
 ) -> "Iterator[dict[str, Any] | None]":
-    """Sends the first message, then yields each request until EOF, and ``None`` when the time ``due()`` has come.
+    """Prints a ``hello`` message, then yields each JSON request from stdin until EOF.
 
-    After ``silence`` seconds without input the connection is dead, and the process exits, even if blocked on writing.
+    Yields ``None`` when the monotonic time returned by ``due()`` is reached, so that the caller can do periodic work.
+    After ``silence`` seconds without input, the connection counts as dead and the process exits, even if it is blocked
+    on writing.
     """
     for number in (signal.SIGPIPE, signal.SIGALRM):
         signal.signal(number, signal.SIG_DFL)

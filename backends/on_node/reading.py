@@ -73,7 +73,7 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
 
 
 def _without_descriptors(pids: "list[int]") -> "dict[str, int]":
-    """Returns the processes that have used up their file descriptors: the limit of each, by name."""
+    """Returns ``{process name: limit}`` for each of ``pids`` that has reached its limit on open files."""
     exhausted = {}
     for pid in pids[:50]:
         limit = re.search(r"Max open files +(\d+)", read("/proc/%d/limits" % pid))
@@ -189,9 +189,11 @@ def balancer() -> "dict[str, Any]":
 
 
 def ipvs_backends(rules: str, table: str) -> "tuple[list[str], dict[str, list[str]]]":
-    """Returns the virtual IPs and ports that ``rules`` give a firewall mark, and the backends of those in ``table``.
+    """Parses Swarm's load balancer setup from iptables ``rules`` and ``table``, the text of ``/proc/net/ip_vs``.
 
-    A service has one mark for its virtual IP and all of its published ports.
+    Returns the virtual IPs and published ports that have a MARK rule, and a dict with the task addresses behind each.
+    The firewall mark links a rule to its IPVS service. A swarm service uses one mark for its virtual IP and all of its
+    published ports.
     """
     names, backends = {}, {}  # type: dict[int, list[str]], dict[str, list[str]]
     for rule in rules.splitlines():

@@ -1,4 +1,4 @@
-"""Reads what decides a packet's path through one network namespace: routes, policy rules, settings and conntrack."""
+"""Reads the routes, policy rules, sysctl settings and conntrack entries of the current network namespace."""
 
 import contextlib
 import ipaddress
@@ -90,7 +90,7 @@ def _policy_rules(family: int) -> "Iterator[dict[str, Any]]":
 
 
 def _covering(family: int, addresses: "list[Any]") -> "Iterator[dict[str, Any]]":
-    """Yields the routes of all tables that cover one of ``addresses``."""
+    """Yields the routes, from all routing tables, whose destination subnet contains one of ``addresses``."""
     names, everything = dict(socket.if_nameindex()), "::/0" if family == socket.AF_INET6 else "0.0.0.0/0"
     for fixed, more in itertools.islice(netlink.dump_all(netlink.ROUTE, family), _MAX_ENTRIES):
         to = _subnet(more.get(1), fixed[1]) or everything
@@ -108,7 +108,10 @@ def _covering(family: int, addresses: "list[Any]") -> "Iterator[dict[str, Any]]"
 
 
 def _ipsec_policies(family: int) -> "Iterator[dict[str, Any]]":
-    """Yields the XFRM policies that block or encrypt packets. Docker's own are left out: they need a mark."""
+    """Yields the IPsec (XFRM) policies that block or encrypt packets.
+
+    Policies that match on a firewall mark are skipped. This excludes Docker's own policies for encrypted networks.
+    """
     size = 4 if family == socket.AF_INET else 16
     with contextlib.suppress(OSError):
         for fixed, more in netlink.dump_all(netlink.XFRM_POLICY):
@@ -125,7 +128,7 @@ def _ipsec_policies(family: int) -> "Iterator[dict[str, Any]]":
 
 
 def settings(interfaces: "list[str]") -> "dict[str, int]":
-    """Returns the sysctl settings that can stop a packet on ``interfaces``, by their path below ``net/``."""
+    """Returns the sysctl settings that can cause packet loss on ``interfaces``, keyed like ``ipv4/ip_forward``."""
     names = ["ipv4/ip_forward", "ipv6/conf/all/forwarding", "ipv4/ip_default_ttl", "bridge/bridge-nf-call-iptables"]
     names += ["bridge/bridge-nf-call-ip6tables", "netfilter/nf_conntrack_count", "netfilter/nf_conntrack_max"]
     names.append("ipv4/vs/conntrack")

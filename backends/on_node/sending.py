@@ -36,7 +36,7 @@ def ping(hosts: "list[str]", size: int, limit: float, count: int, mark: int = 0)
         sock = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
         sock.setsockopt(socket.IPPROTO_IP, _DISCOVER, _PROBE)
     mark, end = mark or random.randrange(1, 65536), time.monotonic() + limit
-    results = {host: {"host": host, "size": size, "result": "timed out"} for host in hosts}  # type: dict[str, dict[str, Any]]
+    results: "dict[str, dict[str, Any]]" = {host: {"host": host, "size": size, "result": "timed out"} for host in hosts}
     send_times, due, number = {}, 0.0, 0  # type: dict[tuple[str, int], float], float, int
     max_pings, pause = (count, 0.004) if count else (3, limit / 4)
     replies = {host: set() for host in hosts}  # type: dict[str, set[int]]
@@ -106,7 +106,7 @@ class ResolverConfig:
         hosts, hosts_warning = read_in_container(root, "/etc/hosts", MAX_HOSTS)
         self._warnings = {settings_warning, hosts_warning}
         self._parse_settings(settings)
-        # Docker 26 and newer note where they forward to, such as "# ExtServers: [host(127.0.0.53) 192.0.2.1]".
+        # Docker 26+ lists its upstream servers in a comment, such as "# ExtServers: [host(127.0.0.53) 192.0.2.1]".
         noted = "".join(re.findall(r"^# ExtServers: \[(.{0,500})\]$", settings, re.MULTILINE)[:1])
         self.upstream = [one for one in re.split(r"host\(|[) ]", noted) if is_address(one)]
         for line in hosts.splitlines() if names else ():

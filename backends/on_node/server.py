@@ -1,4 +1,4 @@
-"""Answers requests concurrently, each on a thread of its own."""
+"""Handles JSON requests from stdin concurrently, with one thread per request."""
 
 import os
 import threading
@@ -18,7 +18,7 @@ def reason(error: OSError) -> str:
 
 
 def write_part(request: "dict[str, Any]", **part: object) -> None:
-    """Sends a part of the response to ``request``; more will follow."""
+    """Sends a partial response to ``request``, flagged so that the client waits for more."""
     write(dict(part, id=request["id"], more=True))
 
 
@@ -37,7 +37,10 @@ def in_parallel(function: "Callable[[Any], Any]", items: "Iterable[Any]") -> "li
 
 
 def serve(handle: "Callable[[dict[str, Any]], dict[str, Any]]", silence: int) -> None:
-    """Answers each request with the result of ``handle``. Exits at EOF, or after ``silence`` seconds without input."""
+    """Calls ``handle`` for each request on stdin, and writes the result to stdout.
+
+    Exits the process at EOF, or after ``silence`` seconds without input.
+    """
 
     def respond(request: "dict[str, Any]") -> None:
         with _slots:

@@ -97,9 +97,10 @@ def sniff(
 ) -> "dict[str, Any]":
     """Counts overlay network packets before and after this node's firewall, to show whether it drops them.
 
-    ``marks`` is the number of distinct test packets to wait for, which contain ``marker``. With 0, ESP packets are
-    counted instead. ``report`` gets the result so far: at the start, and then every ``interval`` seconds unless that
-    is 0. A result has all packets of its first ``seconds``, however long this process had to wait for a CPU.
+    ``marks`` is the number of distinct test packets to wait for; they are recognized by the text ``marker``. If
+    ``marks`` is 0, ESP packets are counted instead. ``report`` is called with the counts so far: at the start, and then
+    every ``interval`` seconds unless that is 0. The ``seconds`` field of a result is the period for which the counts
+    are complete, even if this process was short of CPU time.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     raw_sockets = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (_ESP, _UDP)[: 2 if marks else 1]]
@@ -139,7 +140,7 @@ def sniff(
 
 
 def _key(data: bytes, stage: str, marks: int) -> "tuple[str, ...]":
-    """Returns (``stage``, source IP, destination IP, content) under which a packet is counted."""
+    """Returns the key under which a captured packet is counted: (``stage``, source IP, destination IP, content)."""
     payload = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :]
     content = payload.decode("ascii", "replace") if marks else "encrypted"
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), content)

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from ipaddress import IPv4Network
 
-#: Flag of a route that leads nowhere (RTF_REJECT in ``linux/route.h``).
+#: Flag of a route that rejects packets (RTF_REJECT in ``linux/route.h``).
 REJECT = 0x0200
 
 

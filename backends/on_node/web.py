@@ -15,9 +15,9 @@ from backends.on_node.procfs import socket_rows
 from backends.on_node.server import reason, write_part
 from backends.on_node.tables import parse_endpoint
 
-#: Bytes read of the headers and of the body.
+#: Maximum bytes read from a response's headers and from its body.
 _MAX_HEAD, _MAX_BODY = 64 << 10, 256 << 10
-#: Seconds for which a body is read while it flows, and seconds of silence after which it has stalled.
+#: Maximum seconds spent reading a body that keeps arriving, and seconds without data after which it counts as stalled.
 _BODY_SECONDS, _STALL_SECONDS = 0.5, 2.0
 _CA_BUNDLES = (
     "/etc/ssl/certs/ca-certificates.crt",
@@ -31,14 +31,15 @@ _COMMON_NAME, _ORGANIZATION, _ALT_NAMES = b"\x55\x04\x03", b"\x55\x04\x0a", b"\x
 _ETH_P_ALL, _IPV4, _IPV6 = 3, 0x0800, 0x86DD
 _SOL_PACKET, _PACKET_STATISTICS = 263, 6
 _SYN, _RST, _ACK = 2, 4, 16
-#: The events that end the running watches, by marker and container.
+#: Events that stop the running ``watch`` calls, by marker and container.
 _WATCHES = {}  # type: dict[tuple[str, str], threading.Event]
 
 
 def get(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Sends one GET request to an address, within ``limit`` seconds. Returns the fields of ``web.WebResponse``.
+    """Sends one HTTP GET request, with a timeout of ``request["limit"]`` seconds. Returns ``web.WebResponse`` fields.
 
-    If the certificate is not valid, the request is sent only with ``insecure``; with ``handshake_only``, never.
+    If the server's certificate is invalid, the request is sent only if ``request["insecure"]`` is set. With
+    ``request["handshake_only"]``, it stops after the TLS handshake.
     """
     if not re.fullmatch("[!-~]+", request["target"] + request["authority"] + request["marker"]):
         raise ValueError("the request has a space or control character")
@@ -82,7 +83,10 @@ def get(request: "dict[str, Any]") -> "dict[str, Any]":
 
 
 def _handshake(connect: "Callable[[], socket.socket]", request: "dict[str, Any]", result: "dict[str, Any]") -> Any:
-    """Returns a TLS socket, and describes its certificate. One that fails verification takes a second handshake."""
+    """Opens a TLS connection and returns the socket. Stores details of the server's certificate in ``result``.
+
+    If verification fails, connects again without verification, so that the certificate can still be read.
+    """
     import ssl  # some builds of Python lack it
 
     def shake(authorities: str) -> Any:
@@ -119,15 +123,19 @@ def _handshake(connect: "Callable[[], socket.socket]", request: "dict[str, Any]"
 
 
 def _hello_marker(request: "dict[str, Any]") -> str:
-    """Returns the name of a protocol that no server selects, by which ``watch`` recognizes a TLS handshake.
+    """Returns a made-up ALPN protocol name, by which a packet capture can recognize our TLS handshake.
 
-    It does not contain the marker: a proxy that passes TLS through has not forwarded a plain request.
+    The name contains the request's marker string reversed. With the marker itself, a handshake that a proxy passes
+    through would be mistaken for a forwarded plain HTTP request.
     """
     return "dnet-tui/" + str(request["marker"])[::-1]
 
 
 def _authorities(container: str) -> str:
-    """Returns the CA certificates of a container or of the node; an empty string if it has none."""
+    """Returns the trusted CA certificates (PEM) of a container, or of the node if ``container`` is empty.
+
+    Returns an empty string if there is no CA bundle.
+    """
     root = "/proc/%d/root" % (PROCESSES.of(container)[0] if container else 1)
     bundles = ("\n".join(_PEM.findall(read_in_container(root, path, 4 << 20)[0])) for path in _CA_BUNDLES)
     return next(filter(None, bundles), "")
@@ -146,7 +154,10 @@ def _elements(data: bytes) -> "list[tuple[int, bytes]]":
 
 
 def parse_certificate(der: bytes) -> "dict[str, Any]":
-    """Returns the names and dates of an X.509 certificate. ``ssl`` decodes only those that it has verified."""
+    """Returns the subject, issuer, alternative names and validity period of an X.509 certificate.
+
+    It is parsed by hand because the ``ssl`` module decodes only certificates that it has verified.
+    """
     fields = _elements(_elements(_elements(der)[0][1])[0][1])
     issuer, validity, subject = [content for tag, content in fields if tag == 0x30][1:4]
     dates = []
@@ -178,7 +189,7 @@ def _receive(sock: socket.socket, end: float) -> bytes:
 
 
 def _read_head(sock: socket.socket, end: float, result: "dict[str, Any]") -> "tuple[dict[str, str], bytes]":
-    """Returns the headers of the final response, and the start of its body."""
+    """Reads an HTTP response's headers, skipping any 1xx responses. Returns them and the body bytes received so far."""
     data = b""
     while True:
         status, parts = _STATUS.match(data), re.split(rb"\r?\n\r?\n", data, maxsplit=1)
@@ -221,12 +232,15 @@ def _read_body(sock: socket.socket, headers: "dict[str, str]", body: bytes, resu
 
 
 def watch(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Watches a proxy's connections until ``unwatch``. Returns the fields of ``web.Forwarding``.
+    """Captures a reverse proxy's TCP traffic, to see whether it receives a test request and where it forwards it.
 
-    The request is recognized by the marker in its ``User-Agent``, so also on a reused connection of a busy proxy.
+    Runs until the backend responds, ``_unwatch`` is called or time runs out. Returns the fields of ``web.Forwarding``.
+    The request is recognized by a unique string in its ``User-Agent`` header, which works even if a busy proxy reuses a
+    connection.
     """
     marker, end = request["marker"].encode(), time.monotonic() + request["limit"]
-    result, dials, flow = {}, {}, None  # type: dict[str, Any], dict[tuple[str, int, int], str], tuple[str, int, int] | None
+    result, dials = {}, {}  # type: dict[str, Any], dict[tuple[str, int, int], str]
+    flow = None  # type: tuple[str, int, int] | None
     client = None  # type: tuple[str, int, int] | None
     hello = _hello_marker(request).encode()
     with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ETH_P_ALL)) as sock:

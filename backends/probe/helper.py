@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 #: Seconds after which a helper that never started counts as abandoned.
 _ABANDONED_AFTER = 60.0
-#: Stands for an image of empty directories, which is imported for each container; binaries come from the node.
+#: Placeholder name for an image of empty directories, imported anew for each container. Binaries come from the node.
 IMAGE = "dnet-tui/helper:1"
 #: Mount point of the node's root. Submounts are excluded, or containers on them could not be removed.
 _NODE = "/node"
@@ -35,7 +35,7 @@ _LINKS = (
     "etc/nsswitch.conf etc/passwd etc/pki etc/protocols etc/services etc/ssl"
 )
 CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
-#: Runs the command that follows in the node's own file system. The container already has its processes and network.
+#: Prefix that runs a command in the node's file system. The container already shares the node's PIDs and network.
 ENTER_HOST = ("nsenter", "--target", "1", "--mount", "--uts", "--ipc", "--")
 
 
@@ -94,12 +94,13 @@ async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
 
 
 async def hold_host(engine: Engine, labels: Mapping[str, str]) -> tuple[str, EngineSession]:
-    """Starts an idle container like that of ``start``, for ``docker exec``. Returns what ``run`` does.
+    """Starts an idle container with access to the node's processes and namespaces, as a target for ``docker exec``.
 
-    It exits when the connection to ``engine`` ends. Raises ``BackendError``.
+    Returns the container's ID and a connection to its standard streams. The container exits when the connection to
+    ``engine`` ends. Raises ``BackendError``.
     """
     host: dict[str, Json] = {**ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
-    name = f"{NAME_PREFIX}helper-{secrets.token_hex(3)}"  # which keeps it out of the event log
+    name = f"{NAME_PREFIX}helper-{secrets.token_hex(3)}"  # the prefix hides it from dnet-tui's event log
     return await run(engine, ("cat",), host, name=name, labels=labels, kill=False)
 
 
@@ -130,7 +131,7 @@ def container_spec(
     rootless: bool = False,
 ) -> dict[str, Json]:
     """Returns the spec of a temporary container, without its image. ``with_node`` mounts the node's file system."""
-    # The daemon's "init" setting would mount its program into /sbin, which is the node's, and read-only.
+    # The daemon's "init" setting would mount docker-init into /sbin, which is a read-only link to the node's /sbin.
     host = {"AutoRemove": True, "Init": False, "LogConfig": {"Type": "none"}, **host}
     if with_node:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
@@ -165,8 +166,9 @@ async def run(
 ) -> tuple[str, EngineSession]:
     """Starts a temporary container. Returns its ID and a connection to its standard input and output.
 
-    ``host`` is its ``HostConfig``, and ``kill`` is that of ``Engine.attach``. With the default ``image``, the node's
-    file system is mounted read-only, so that the container can run the node's programs.
+    ``host`` is the container's ``HostConfig``. Closing the connection removes the container; with ``kill=False``, it
+    only closes the container's stdin. With the default ``image``, the node's file system is mounted read-only, so that
+    the container can run the node's programs.
     """
     info = await engine.info()
     spec = container_spec(command, host, labels=labels, with_node=image == IMAGE, rootless=info.rootless)
@@ -190,10 +192,11 @@ async def run(
 
 @contextlib.asynccontextmanager
 async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[str]:
-    """Imports the empty image, and yields its ID.
+    """Imports an almost empty image from which to create a temporary container, and yields the image's ID.
 
-    It is removed before its container starts, which keeps the files. So SIGKILL leaves the image behind only
-    during that moment. Then the relay service in ``labels`` removes it, or else ``sweep``.
+    The image is removed on exit from the context; a container that was created from it keeps its files. If dnet-tui is
+    killed before then, the image stays behind. It is later removed by ``sweep``, or by the temporary swarm service
+    (relay service) that ``labels`` identify.
     """
     owner = f" {RUN_LABEL}={labels[RUN_LABEL]}" if RUN_LABEL in labels else ""
     params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1{owner}"}
@@ -210,10 +213,10 @@ async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[
 
 
 async def sweep(engine: Engine, now: float | None = None, label: str = HELPER) -> None:
-    """Removes the containers and images that are left if dnet-tui is killed while it starts a helper container.
+    """Removes the containers and images that stay behind if dnet-tui is killed while starting a temporary container.
 
-    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time, if known.
-    Only objects with ``label`` are removed. Never raises ``BackendError``.
+    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time, if known. Only
+    objects with ``label`` are removed. Never raises ``BackendError``.
     """
     for collection, more in (("containers", {"status": ["created"]}), ("images", {})):
         with contextlib.suppress(BackendError):
@@ -223,7 +226,7 @@ async def sweep(engine: Engine, now: float | None = None, label: str = HELPER) -
             for item in items if isinstance(items, list) else ():
                 if not isinstance(item, dict) or not isinstance(labels := item.get("Labels"), dict):
                     continue
-                # An image that somebody has committed from a helper container has the label too, and a name.
+                # An image that somebody has committed from a helper container has the label too, but also has a tag.
                 is_ours = HELPER in labels and item.get("RepoTags") in (None, [], ["<none>:<none>"], [IMAGE])
                 if is_ours and int(str(item["Created"])) < now - _ABANDONED_AFTER:
                     with contextlib.suppress(ApiError):  # it may be in use

@@ -1,6 +1,8 @@
-"""Lets the doctor examine nodes to which the relay service finds no route, by one-shot tasks.
+"""Lets the doctor (the swarm-wide network check) examine nodes to which dnet-tui has no connection at all.
 
-The requests for a node that are made within a moment share one task, which runs the probe just for them.
+This is the case if SSH fails, and the node cannot connect back to the manager for dnet-tui's relay service either. The
+diagnostic script then runs in a temporary swarm task, and responds through the task's log. Requests for one node that
+are made at about the same time share a task.
 """
 
 from __future__ import annotations
@@ -15,22 +17,26 @@ from backends.node_program import PROBE, NodeProgram, RequestFailed
 from backends.probe.probes import NodeAccess, NodeProbePool, PrivilegeMethod
 
 _Response = TypeVar("_Response")
-#: Seconds that a task may take to respond at all, and seconds after which it ends by itself. A task that listens for
-#: packets must outlast two starts: that of the last task to listen, and then that of the last task to send.
+#: Seconds that a task may take to respond at all, and seconds after which it exits. A task that listens for packets
+#: must keep running while all other listening tasks start, and then while all sending tasks start.
 START_TIMEOUT, LIFETIME = 30, 90
 #: Seconds for which a task waits for more requests.
 _BATCH_DELAY = 0.05
 
 
 class _TaskStreams:
-    """The ``ProgramStreams`` of one task. It collects what is written, and starts the task with that input."""
+    """Emulates stdin and stdout for a diagnostic script that runs in a temporary swarm task.
+
+    A task cannot receive input once it runs. So ``write`` only buffers data, and the first ``read`` starts the task
+    with everything written so far.
+    """
 
     def __init__(self, run: Callable[[bytes], AsyncGenerator[bytes, None]], name: str) -> None:
         self._run, self._input = run, PROBE.source()
         self._output: AsyncGenerator[bytes, None] | None = None
         self.error: BackendError | None = None
         self.requests = 0
-        """The number of requests that wait for their response."""
+        """The number of requests that are still waiting for a response."""
         self.program = NodeProgram(self, name, PROBE, delay=START_TIMEOUT)
 
     @property
@@ -51,22 +57,30 @@ class _TaskStreams:
             raise
 
     async def close(self) -> None:
-        """Has nothing to do: ``NodeProgram.close`` cancels ``read``, and that removes the task."""
+        """Does nothing. The swarm task is removed when ``NodeProgram.close`` cancels the pending ``read``."""
 
 
 class OneShotProbes:
-    """Stands in for ``pool`` during one run of the doctor, and uses one-shot tasks where ``pool`` reaches nothing."""
+    """Sends requests to dnet-tui's diagnostic script on each node, during one check of the swarm's networking.
+
+    Requests normally go through ``pool``. For a node that ``pool`` cannot connect to, the script runs in a temporary
+    swarm task instead.
+    """
 
     def __init__(self, pool: NodeProbePool, name_of: Callable[[str], str]) -> None:
         self._pool, self._name_of = pool, name_of
         self._nodes: set[str] = set()
-        """The nodes that get one-shot tasks."""
+        """IDs of the nodes that can be examined only with temporary swarm tasks."""
         self._batches: dict[str, _TaskStreams] = {}
         self._problems: dict[str, str] = {}
-        """Why a node's task failed. Such a node gets no further task."""
+        """Error messages of failed diagnostic tasks, by node ID. No more tasks are started on these nodes."""
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-        """Like ``NodeProbePool.check_access``. It starts no one-shot task, so see ``outcome`` afterwards."""
+        """Returns, for each node, whether and how dnet-tui's diagnostic script can run there as root.
+
+        For a node that needs temporary swarm tasks, success is assumed without starting a task. Call ``outcome`` later
+        to learn whether the tasks worked.
+        """
         tasks = self._pool.one_shots
 
         async def check(id: str) -> NodeAccess:
@@ -80,16 +94,20 @@ class OneShotProbes:
         return tuple(await asyncio.gather(*map(check, dict.fromkeys(node_ids))))
 
     def outcome(self, access: NodeAccess) -> NodeAccess:
-        """Returns ``access``, or the node's problem if one of its tasks has failed."""
+        """Returns ``access`` unchanged, or marked as failed if a temporary diagnostic task on its node has failed."""
         if (problem := self._problems.get(access.node_id)) is None:
             return access
         hint = "Allow 4789/udp and 7946 between the nodes, or use SSH."
-        return replace(access, method=None, problem=f"the relay service finds no route, and {problem}", hint=hint)
+        problem = f"its relay task cannot connect to the manager, and {problem}"
+        return replace(access, method=None, problem=problem, hint=hint)
 
     async def request(
         self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
     ) -> _Response | None:
-        """Like ``NodeProbePool.request``. For a one-shot task, its own time limits replace ``timeout``."""
+        """Sends the request ``do`` to the diagnostic script on a node. Returns the response, or ``None`` on failure.
+
+        ``timeout`` is ignored if the script runs in a temporary swarm task, which has its own time limits.
+        """
         tasks = self._pool.one_shots
         if tasks is None or node_id not in self._nodes:
             return await self._pool.request(node_id, kind, do, timeout=timeout, **values)

@@ -1,4 +1,4 @@
-"""Responses of the network probe to the requests that follow one packet."""
+"""Data that dnet-tui's diagnostic script returns from a node when it tracks a test packet along its path."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from backends.probe.responses import KernelRoute, NetInterface
 
 
 class LinkDetails(NetInterface, frozen=True, kw_only=True):
-    """An interface, with the settings that can stop a packet on it."""
+    """A network interface, including the settings that can cause it to drop packets."""
 
     mac: str = ""
     arp: bool = True
@@ -25,14 +25,17 @@ class LinkDetails(NetInterface, frozen=True, kw_only=True):
     """The mode of a macvlan interface: ``bridge``, ``private`` or ``vepa``."""
     vni: int = 0
     learning: bool = False
-    """True for a VXLAN device that compares the source of each packet with its forwarding entries."""
+    """True for a VXLAN device with ``learning`` on, which checks each packet's source against its FDB entries."""
 
 
 class PacketSighting(Value, frozen=True, kw_only=True):
-    """A packet on one interface. For a VXLAN packet, the addresses are those of the inner packet."""
+    """A packet captured on one network interface. For VXLAN, the addresses are those of the inner packet."""
 
     role: str
-    """``request``, ``reply``, ``reset``, ``error`` (ICMP), or ``arp request`` and ``arp reply`` (also for IPv6)."""
+    """``request``, ``reply``, ``reset`` (TCP), ``error`` (ICMP), ``arp request`` or ``arp reply``.
+
+    The last two are also used for IPv6 neighbour discovery.
+    """
     interface: str
     outgoing: bool
     source: str
@@ -44,17 +47,17 @@ class PacketSighting(Value, frozen=True, kw_only=True):
     ttl: int = 0
     size: int = 0
     foreign: bool = False
-    """True if the frame is addressed to another MAC address than the interface's."""
+    """True if the frame's destination MAC address is not that of this interface."""
     prohibited: bool = False
     """True for an ICMP error that says "administratively prohibited"."""
     tunnel: tuple[str, str, int] | None = None
-    """Source address, destination address and source port of the outer packet."""
+    """For a VXLAN packet: the source address, destination address and source port in its outer headers."""
     at: int = 0
-    """Nanoseconds by the node's clock."""
+    """Capture time in nanoseconds, according to the node's clock."""
 
 
 class Qdisc(Value, frozen=True, kw_only=True):
-    """A queueing discipline, with the number of packets that it dropped or held back during the capture."""
+    """A queueing discipline (``tc qdisc``), with the number of packets that it dropped or queued during a capture."""
 
     interface: str
     kind: str
@@ -62,25 +65,29 @@ class Qdisc(Value, frozen=True, kw_only=True):
 
 
 class NamespaceCapture(Value, frozen=True, kw_only=True):
-    """The packets seen in one network namespace, and its state afterwards."""
+    """The packets captured in one network namespace, and its interfaces, counters and settings afterwards."""
 
     sightings: tuple[PacketSighting, ...] = ()
     links: tuple[LinkDetails, ...] = ()
     counters: dict[str, int] = field(default_factory=dict)
-    """By how much the kernel's counters of dropped packets rose."""
+    """The increase during the capture of kernel drop counters such as ``ListenOverflows``, by counter name."""
     queues: tuple[Qdisc, ...] = ()
     settings: dict[str, int] = field(default_factory=dict)
     """Sysctl settings by their path below ``net/``, such as ``ipv4/ip_forward``."""
 
 
 class FollowResult(Value, frozen=True, kw_only=True):
-    """A node's captures, by the name of their namespace."""
+    """What one node captured of a test packet, by network namespace."""
 
     namespaces: dict[str, NamespaceCapture] = field(default_factory=dict)
 
 
 class SentPacket(Value, frozen=True, kw_only=True):
-    """The test packet that failed; ``mark`` is 0 if none did."""
+    """The result of sending a test packet, repeatedly if necessary, until an attempt fails.
+
+    ``mark`` identifies the last attempt: it is the source port, or a ping's identifier. It is 0 if the caller was
+    looking for a failure and every attempt succeeded.
+    """
 
     mark: int = 0
     result: str = ""
@@ -127,7 +134,7 @@ class PolicyRule(Value, frozen=True, kw_only=True):
     suppressed: int = -1
     """The value of ``suppress_prefixlength``."""
     other: bool = False
-    """True if the rule has a selector or action that is not described here."""
+    """True if the rule has a selector or action that this class cannot represent, such as ``uidrange``."""
 
 
 class IpsecPolicy(Value, frozen=True, kw_only=True):
@@ -143,22 +150,22 @@ class IpsecPolicy(Value, frozen=True, kw_only=True):
 
 
 class RoutingState(Value, frozen=True, kw_only=True):
-    """How a namespace routes one packet."""
+    """The routes, policy rules, ARP entry and IPsec policies that apply to a packet in one network namespace."""
 
     route: RouteLookup
     back: RouteLookup | None = None
-    """The route to the source of a packet that came in on an interface."""
+    """The reverse route, back to the packet's source address; ``None`` if the packet was sent locally."""
     policy: tuple[PolicyRule, ...] = ()
     routes: tuple[TableRoute, ...] = ()
     """The routes of all tables that cover the packet's source or destination."""
     next_mac: str | None = None
     """MAC address of the next hop; empty if ARP failed, ``None`` without a neighbour entry."""
     claims: tuple[str, ...] = ()
-    """The MAC addresses that responded to an ARP request for the next hop, if one was asked for."""
+    """The MAC addresses that replied to an ARP request for the next hop; empty if no such request was sent."""
     ipsec: tuple[IpsecPolicy, ...] = ()
 
 
 class TrackedFlows(Value, frozen=True, kw_only=True):
-    """Conntrack entries: the source, the destination, and the address to which NAT sends the flow."""
+    """Conntrack entries, each as (source address, destination address, destination address after NAT)."""
 
     flows: tuple[tuple[str, str, str], ...] = ()

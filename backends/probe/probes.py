@@ -35,7 +35,7 @@ class PrivilegeMethod(StrEnum):
     SUDO = "sudo"
     HELPER = "helper"
     ONE_SHOT = "one-shot"
-    """In helper containers that one-shot tasks of the relay service start. Only the doctor uses them."""
+    """In a privileged container started by a temporary swarm task. Used only by the swarm-wide network check."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,10 +48,10 @@ class NodeAccess:
     node_id: str
     method: PrivilegeMethod | None = None
     problem: str = ""
-    """Short reason why the network probe could not run as root on the node."""
+    """Short reason why dnet-tui's diagnostic script could not run as root on the node."""
     hint: str = ""
     needs_helper: bool = False
-    """True if the network probe could run on the node in a privileged helper container."""
+    """True if dnet-tui could get root on the node by starting a privileged container, should the user allow it."""
 
     @property
     def reason(self) -> str:
@@ -67,7 +67,7 @@ class NeedsHelper(PermissionRefused):
 
 
 class Engines(Protocol):
-    """The part of a cluster that the probes need."""
+    """The part of the ``Cluster`` interface that is needed to start dnet-tui's diagnostic script on nodes."""
 
     @property
     def snapshot(self) -> Snapshot: ...
@@ -76,13 +76,20 @@ class Engines(Protocol):
 
 
 class OneShotTasks(Protocol):
-    """Starts one-shot tasks, as far as the user's consent to the relay service allows."""
+    """Runs diagnostics in temporary swarm tasks, on nodes where the user has allowed dnet-tui to start tasks."""
 
     def needs_one_shots(self, node_id: str) -> bool:
-        """Returns whether the consent covers a node, and its link has failed on every route."""
+        """Returns whether temporary swarm tasks are the only way left to examine a node.
+
+        That is so if the user has allowed dnet-tui to start tasks on the node, and every attempt to connect to the node
+        through such a task has failed.
+        """
 
     def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
-        """Yields the output of a helper container that runs ``SHELL_LINE`` on ``input``. Raises ``BackendError``."""
+        """Runs the script in ``input`` in a temporary privileged container on a node, and yields its output.
+
+        The container's command is ``SHELL_LINE``, with ``input`` as its stdin. Raises ``BackendError``.
+        """
 
 
 class NodeProbePool:
@@ -101,7 +108,7 @@ class NodeProbePool:
         self.one_shots = one_shots
         self._cluster, self._start, self._sudo = cluster, start, sudo
         self.helpers: bool | None = None
-        """Whether helper containers may be started; ``None`` until the user has been prompted."""
+        """Whether dnet-tui may start privileged containers to get root on nodes; ``None`` until the user is asked."""
         self._programs: dict[str, asyncio.Task[tuple[NodeProgram, PrivilegeMethod]]] = {}
 
     def may_use_sudo(self, node_id: str) -> bool:
@@ -151,9 +158,9 @@ class NodeProbePool:
 
     @contextlib.asynccontextmanager
     async def root_shell(self, node_id: str, method: PrivilegeMethod) -> AsyncIterator[ExecSession]:
-        """Starts ``sh`` as root on a node's host, by the ``method`` that ``check_access`` has reported.
+        """Opens a root shell on a node. ``method`` says how to become root, such as with ``sudo``.
 
-        Raises ``BackendError``.
+        Pass the method that ``check_access`` returned for the node. Raises ``BackendError``.
         """
         async with contextlib.AsyncExitStack() as stack:
             if method in (PrivilegeMethod.ROOT, PrivilegeMethod.SUDO):
@@ -225,7 +232,10 @@ class NodeProbePool:
 
 
 async def _start_probe(session: ExecSession, name: str, *, sudo: bool) -> tuple[NodeProgram, Hello]:
-    """Starts the probe in the shell ``session``. Raises ``Unsupported`` if the node has no Python."""
+    """Starts dnet-tui's network diagnostic script in the shell ``session``.
+
+    Returns a client for the script, and the script's first message. Raises ``Unsupported`` if the node has no Python.
+    """
     program = NodeProgram(session, name, PROBE)
     hello = await program.start(sudo=sudo)
     if not hello.by and not hello.denied:

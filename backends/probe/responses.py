@@ -71,9 +71,9 @@ class ContainerNetState(Value, frozen=True, kw_only=True):
     servers: tuple[str, ...] = ()
     """DNS servers; Docker's embedded one is 127.0.0.11."""
     upstream: tuple[str, ...] = ()
-    """The servers to which Docker's one forwards queries. If the engine does not say, those of the node."""
+    """The DNS servers to which Docker's embedded DNS server forwards queries; the node's own servers by default."""
     denied_user: str = ""
-    """The ID of a user that runs a process in the container, and may not read ``/etc/resolv.conf``."""
+    """The UID of a process in the container that lacks permission to read ``/etc/resolv.conf``; empty if none."""
     domains: tuple[str, ...] = ()
     warning: str = ""
     """Warning about files that were truncated or could not be read."""
@@ -83,7 +83,7 @@ class ContainerNetState(Value, frozen=True, kw_only=True):
     stopped: bool = False
     """True if all processes in the container are stopped or frozen."""
     without_descriptors: dict[str, int] = field(default_factory=dict)
-    """The processes that have as many open files as they may have: the limit of each, by name."""
+    """Maps the name of each process that has reached its limit on open files to that limit."""
     seconds: float = 0.0
     """Seconds since the container's main process started."""
     errors: dict[str, int] = field(default_factory=dict)
@@ -100,13 +100,13 @@ class InitProcess(Value, frozen=True, kw_only=True):
 
 
 class Rules(Value, frozen=True, kw_only=True, dict=True, gc=True):
-    """The firewall rules of one network namespace. ``backends.firewall`` evaluates them.
+    """The firewall rules of one network namespace, as text. ``backends.firewall`` parses and evaluates them.
 
-    The instance's ``__dict__`` keeps the parsed rules.
+    The parsed rules are cached in the instance's ``__dict__``.
     """
 
     iptables: dict[str, str] = field(default_factory=dict)
-    """The output of ``iptables-save -c`` and the like, by the command for those rules, such as ``iptables-legacy``."""
+    """Rules in the format of ``iptables-save -c``, keyed by the tool that manages them, such as ``iptables-legacy``."""
     nftables: str = ""
     """The tables that iptables does not show, as ``nft -a list ruleset`` prints them."""
     ipsets: dict[str, str] = field(default_factory=dict)
@@ -114,11 +114,11 @@ class Rules(Value, frozen=True, kw_only=True, dict=True, gc=True):
     ufw: dict[str, str] = field(default_factory=dict)
     """The rule files in ``/etc/ufw``, by name."""
     container_subnets: tuple[str, ...] = ()
-    """The subnets of Docker's bridges, in which a container's address changes when it is replaced."""
+    """The subnets of Docker's bridge networks. A container in one of them may get a new address when it is replaced."""
     iptables_off: bool = False
     """True if the engine is configured with ``iptables=false``."""
     unread: tuple[str, ...] = ()
-    """What could not be read, and why."""
+    """A message for each set of rules that could not be read, with the reason."""
 
 
 class NodeNetState(Value, frozen=True, kw_only=True):
@@ -175,7 +175,7 @@ class ConnectResult(Value, frozen=True, kw_only=True):
     size: int = 0
     """Size of the TCP connection's largest packets, from its maximum segment size; 0 if unknown."""
     closed: bool = False
-    """True if the server closed the connection at once, without a word."""
+    """True if the server closed the connection immediately, without sending any data."""
     stalled: bool = False
     """True if the handshake completed, but the next packet was not acknowledged."""
 
@@ -252,12 +252,12 @@ class SniffResult(Value, frozen=True, kw_only=True):
     """(stage, sender, receiver, content, count) for each group of packets.
 
     The stage is ``sent``, ``arrived`` (reached the interface) or ``passed`` (passed the firewall). The content is
-    ``encrypted``, or the text of a marker packet.
+    ``encrypted``, or the text in the payload of a test packet.
     """
     problems: dict[int, str] = field(default_factory=dict)
-    """An error message for each port that could not be watched. Without root, the port has to be free."""
+    """An error message for each port on which packets could not be captured. Without root, the port must be unused."""
     seconds: float = 0.0
-    """For how long the node has watched."""
+    """How long the capture has been running, in seconds."""
 
 
 class ListenResults(Value, frozen=True, kw_only=True):

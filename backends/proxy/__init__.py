@@ -1,1 +1,1 @@
-"""Reverse proxies: the routes that their labels define, and what is wrong with them."""
+"""Derives the routes of reverse proxies (Traefik and Caddy) from Docker labels, and finds mistakes in them."""

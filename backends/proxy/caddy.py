@@ -1,4 +1,4 @@
-"""Derives the routes of one caddy-docker-proxy from labels."""
+"""Derives the routes of a caddy-docker-proxy instance from service and container labels."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _ADDRESS = re.compile(r"(?:(https?|h2c)://)?([\w.*-]*)(?::([0-9]{1,5}))?(/\S*)?"
 _BAD_PORT = re.compile(r"(?:https?://)?([\w.*-]+):([\w-]+)(?:/\S*)?")
 #: Directives whose first argument limits the requests that reach the directives inside them.
 _BLOCKS = ("handle", "handle_path", "route")
-#: Directives that can stand beside ``reverse_proxy`` without changing or refusing a request.
+#: Directives that neither change nor reject a request when used together with ``reverse_proxy``.
 _PASSIVE = ("reverse_proxy", "tls", "encode", "log", "header", "handle", "route")
 
 
@@ -51,7 +51,10 @@ def caddy_routes(
 def _label_sets(
     proxy: ReverseProxy, workloads: Sequence[Workload], prefix: re.Pattern[str]
 ) -> Iterator[tuple[Workload, dict[str, str], bool, list[RouteProblem]]]:
-    """Yields the labels of each service and of its containers: their owner, whether on the service, and problems."""
+    """Yields the Caddy labels of each service or container, as (owner, labels, are service labels, problems).
+
+    A service's own labels and its container labels are yielded separately.
+    """
     reader_nodes = (proxy.controller or proxy.workload).node_ids
     for owner in workloads:
         own = {key: value for key, value in owner.labels.items() if prefix.match(key)}
@@ -68,7 +71,10 @@ def _label_sets(
 
 
 def _template_problems(owner: Workload, labels: Mapping[str, str], *, on_service: bool) -> Iterator[RouteProblem]:
-    """Templates have hundreds of functions, which depend on the version. Only near misses of one are known to fail."""
+    """Yields mistakes in the Go templates in Caddy labels: an unclosed ``{{``, or a misspelling of ``upstreams``.
+
+    Other function names are not checked, since there are hundreds and they vary between versions.
+    """
     for key, value in labels.items():
         for call in re.finditer(r"\{\{-?\s*([A-Za-z]\w*)", value):
             if call[1] != "upstreams" and get_close_matches(call[1].lower(), ["upstreams"], 1, 0.8):
@@ -84,12 +90,12 @@ def _template_problems(owner: Workload, labels: Mapping[str, str], *, on_service
 
 
 def _directive(key: str) -> str:
-    """Returns the last part of a label's key, without the numbers that order and separate directives."""
+    """Returns the Caddy directive that a label sets, such as ``reverse_proxy`` for ``caddy.1_reverse_proxy_0``."""
     return re.sub(r"^\d+_|_\d+$", "", key.rpartition(".")[2])
 
 
 def _routes(proxy: ReverseProxy, owner: Workload, labels: Mapping[str, str], key: str) -> Iterator[ProxyRoute]:
-    """Yields a route for each address of the site that has the label ``key``."""
+    """Yields a route for each address of the Caddy site that the label ``key`` belongs to."""
     parts = key.split(".")
     site, matchers = parts[0], []
     for end in range(2, len(parts) + 1):
@@ -131,7 +137,7 @@ def _path(pattern: str) -> RouterRule:
 
 
 def _named(labels: Mapping[str, str], key: str) -> RouterRule:
-    """Returns a named matcher, such as ``caddy.@api.path``. Only hosts and paths are understood."""
+    """Converts a Caddy named matcher, such as ``caddy.@api``, to a rule. Only ``host`` and ``path`` are supported."""
     lines = [[_directive(one), *value.split()] for one, value in labels.items() if one.startswith(f"{key}.")]
     rules = []
     for kind, *values in lines or [labels.get(key, "").split() or [""]]:
@@ -169,13 +175,13 @@ def _with_backend(
     if not backend.running:
         problems.append(checks.stopped(snapshot, backend, effect))
     if not shared:
-        # Caddy would go on using a network that it is told to use, but is not on.
+        # If Caddy is configured to use a network that it is not on, the fix must also select another network.
         is_misled = bool(wanted) and not set(wanted) <= {one.name for one in proxy.workload.networks}
         selector = _NETWORK_LABEL if is_misled and label else ""
         problems.append(checks.no_shared_network(snapshot, proxy, backend, "".join(wanted[:1]), selector, effect))
     elif not networks or any(one not in shared for one in networks):
         message = (
-            f"{proxy.name} is told to connect to {backend.name} on {listing(wanted)}, "
+            f"{proxy.name} is configured to reach {backend.name} on network {listing(wanted)}, "
             f"but they share only {listing([one.name for one in shared])}."
         )
         effect = RouteEffect.UNRELIABLE if any(one in shared for one in networks) else effect

@@ -1,4 +1,4 @@
-"""Checks of a route's backend that apply to every kind of proxy: its tasks, networks and port."""
+"""Checks that a reverse proxy's backend is running, shares a network with the proxy, and listens on the right port."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _HTTP_PORTS = frozenset({80, 3000, 5000, 8000, 8080})
 
 
 def likely_port(ports: Iterable[int]) -> int:
-    """Returns the only port, or else the only one that is usual for HTTP; 0 if there is none."""
+    """Guesses which of ``ports`` serves HTTP: the only port, or else the only common HTTP port; 0 if unclear."""
     distinct = set(ports)
     return next((min(one) for one in (distinct, distinct & _HTTP_PORTS) if len(one) == 1), 0)
 
@@ -26,7 +26,10 @@ def open_ports(listening: Mapping[int, bool]) -> list[int]:
 
 
 def misplaced(owner: Workload, labels: Mapping[str, str], why: str) -> RouteProblem:
-    """Returns the problem of a service whose ``labels`` are on its containers. Adding labels restarts no task."""
+    """Reports proxy labels that are set on a service's containers instead of on the service itself.
+
+    The suggested fix adds the labels to the service, which does not restart its tasks.
+    """
     message = f"The proxy labels of {owner.name} are on its containers instead of the service: {why}."
     hint = "in the stack file, move them from labels: to deploy.labels:"
     return problem(FaultCause.MISPLACED_LABELS, owner, "labels on the container", message, owner.relabel(labels), hint)
@@ -44,9 +47,10 @@ def stopped(snapshot: Snapshot, backend: Workload, effect: RouteEffect) -> Route
 def no_shared_network(
     snapshot: Snapshot, proxy: ReverseProxy, backend: Workload, wanted: str, label: str, effect: RouteEffect
 ) -> RouteProblem:
-    """Returns the problem of a backend that is on none of the proxy's networks.
+    """Reports a backend that shares no network with its reverse proxy, with a command that connects them.
 
-    ``wanted`` is the network that the proxy is told to use. ``label`` is the label that selects it, if one is needed.
+    ``wanted`` is the network that the proxy is configured to use. ``label`` is the key of the label that selects a
+    network, or empty if the fix need not set one.
     """
     own = [one for one in proxy.workload.networks if not one.ingress and one.is_swarm]
     users = Counter({one.name: len(relations(snapshot).services_on(one)) for one in own})
@@ -69,7 +73,9 @@ def no_shared_network(
 
 
 def wrong_port(route: ProxyRoute, listening: Mapping[int, bool]) -> RouteProblem | None:
-    """Returns a problem if the backend listens on other ports than the route's."""
+    """Returns a problem if a proxy forwards to a port on which the backend does not listen, although it listens on
+    others.
+    """
     ports, (label, value) = open_ports(listening), route.port_label
     if route.backend is None or not route.port or not ports or route.port in listening:
         return None

@@ -1,4 +1,4 @@
-"""Finds the route that a request takes, or the reason why there is none."""
+"""Finds the reverse proxy route that matches an HTTP request, or explains why none does."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def _best(routes: Iterable[ProxyRoute], request: RoutedRequest) -> ProxyRoute | 
 
 
 def _is_meant(route: ProxyRoute, request: RoutedRequest) -> bool:
-    """Returns whether a route matches a request, or at least names its host."""
+    """Returns whether a proxy route may be meant for a request: its rule matches, names the host, or is unparsable."""
     return route.rule is None or bool(route.matches(request)) or knows_host([route], request.host)
 
 
@@ -29,7 +29,7 @@ def chosen_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyR
 
 
 def ignored_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
-    """Returns the route that would serve a request if the proxy did not ignore it."""
+    """Returns the route that would serve a request if the proxy were not ignoring it, say because of a bad label."""
     chosen = chosen_route(routes, request)
     ignored = _best((one for one in routes if one.having(RouteEffect.IGNORED) and _is_meant(one, request)), request)
     if (
@@ -42,7 +42,7 @@ def ignored_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> Proxy
 
 
 def knows_host(routes: Iterable[ProxyRoute], host: str) -> bool:
-    """Returns whether a route names ``host``."""
+    """Returns whether the rule of any of the reverse proxy's ``routes`` mentions the host name ``host``."""
     return any(host in (name for name, _ in one.places) or f"`{host}`" in one.rule_text for one in routes)
 
 
@@ -60,7 +60,7 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
             f"this is {'HTTPS' if request.tls else 'HTTP'} on port {request.port} of {proxy.name}."
         )
         fix, is_new = _add_binding(route, request), all(port != request.port for port, _ in route.bindings)
-        warning = f"The fix opens {route.name} to all who can reach port {request.port} of {proxy.name}."
+        warning = f"The fix opens {route.name} to anyone who can reach port {request.port} of {proxy.name}."
         return replace(fault, message=message, fix=fix, fix_warning=warning if fix and is_new else "")
     if same_host := [one for one in routes if knows_host([one], request.host)]:
         return replace(fault, evidence=tuple(f"{one.owner.name} has {one.rule_text}" for one in same_host[:4]))
@@ -70,7 +70,7 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
     evidence += [f"the rule of {one.name} could not be evaluated: {one.rule_text}" for one in open_rules[:2]]
     for near in get_close_matches(request.host, by_host, 1, 0.9):
         route = by_host[near]
-        evidence.insert(0, f"the nearest is {near}, on {route.owner.name}; the fix adds {request.host} to it")
+        evidence.insert(0, f"the closest match is {near}, on {route.owner.name}; the fix adds {request.host} to it")
         return replace(fault, fix=_add_host(route, near, request.host), evidence=tuple(evidence))
     return replace(fault, evidence=(f"its labels name {listing(sorted(by_host)) or 'no host'}", *evidence))
 
@@ -87,7 +87,10 @@ def _add_host(route: ProxyRoute, near: str, host: str) -> str:
 
 
 def _add_binding(route: ProxyRoute, request: RoutedRequest) -> str:
-    """Returns a command that makes a Traefik router serve the request too. It never turns off TLS."""
+    """Returns a command that relabels a Traefik router to also serve the request's entry point and protocol.
+
+    Returns an empty string rather than expose an HTTPS router over plain HTTP.
+    """
     ports = entry_points(route.proxy) if route.proxy.kind == TRAEFIK else {}
     name = next((name for name, port in ports.items() if port == request.port), "")
     if not name or (not request.tls and any(tls for _, tls in route.bindings)):

@@ -15,7 +15,7 @@ from backends.redaction import redacted_text
 from backends.state.relations import relations
 
 TRAEFIK, CADDY = "Traefik", "Caddy"
-#: The TCP ports on which each service or container listens, by its ID; true for those not bound to loopback.
+#: The TCP ports on which each service or container listens, by its ID. A port is false if bound only to loopback.
 Listeners = Mapping[str, Mapping[int, bool]]
 
 
@@ -28,12 +28,12 @@ class Workload:
     labels: Mapping[str, str]
     container_labels: Mapping[str, str]
     networks: tuple[Network, ...]
-    """Includes ``ingress``, which a proxy may pick but cannot use."""
+    """The attached networks. Includes ``ingress``, which a proxy may select although it cannot connect over it."""
     running: bool
     node_ids: frozenset[str]
-    """The nodes on which it runs; empty if its tasks are not loaded."""
+    """The IDs of the nodes that run this service or container; empty if the service's tasks are not loaded."""
     ports: tuple[int, ...]
-    """The container ports that it publishes or exposes."""
+    """The ports inside the container that are published or exposed."""
 
     @property
     def is_service(self) -> bool:
@@ -44,13 +44,19 @@ class Workload:
         return any(network.name == "host" for network in self.networks)
 
     def update(self, *options: str) -> str:
-        """Returns the command that updates a service. It is empty for a container, or if it would show a secret."""
+        """Returns a ``docker service update`` command with ``options``.
+
+        Returns an empty string for a standalone container, or if the command would reveal a secret.
+        """
         if not self.is_service or not options or any(redacted_text(one, is_argument=True) != one for one in options):
             return ""
         return command_line("docker service update", *options, self.name)
 
     def relabel(self, add: Mapping[str, str], remove: Iterable[str] = ()) -> str:
-        """Returns the command that changes labels. A label that exists in another case keeps its spelling."""
+        """Returns the ``docker service update`` command that adds and removes labels.
+
+        If an existing key differs from an added key only in upper or lower case, the existing key is updated.
+        """
         removed = list(remove)
         spelled = {key.lower(): key for key in self.labels if key not in removed}
         options = [word for key in removed for word in ("--label-rm", key)]
@@ -73,7 +79,7 @@ def workload_of(snapshot: Snapshot, item: Service | Container) -> Workload:
 
 
 def services_and_containers(snapshot: Snapshot) -> Iterator[Service | Container]:
-    """Yields what can be a proxy or have routes: services, and standalone containers that run."""
+    """Yields the services and running standalone containers. Any of them may be a proxy or have proxy labels."""
     yield from (service for service in snapshot.services.values() if not service.is_one_off)
     yield from (one for one in snapshot.containers.values() if not one.service_id and one.state == "running")
 
@@ -85,15 +91,15 @@ class ReverseProxy:
     kind: str
     workload: Workload
     version: tuple[int, ...] = ()
-    """As far as the image's tag or the settings show it."""
+    """The proxy's version, such as ``(3, 1)``, from its image tag or settings; may be partial or empty."""
     settings: Mapping[str, str] | None = None
     """The static configuration with lower-case, dotted keys; ``None`` if it was not read."""
     files: tuple[str, ...] = ()
-    """Paths at which the static configuration may be."""
+    """Paths in the proxy's container where its static configuration file may be."""
     arguments: tuple[str, ...] = ()
     """The service's arguments, if they hold the static configuration."""
     controller: Workload | None = None
-    """Reads the labels, if the proxy does not do so itself."""
+    """The separate caddy-docker-proxy controller that reads the labels, if this proxy runs in ``server`` mode."""
 
     @property
     def name(self) -> str:
@@ -106,30 +112,30 @@ class ReverseProxy:
 
 
 class RouteEffect(Enum):
-    """What a problem does to the requests of a route."""
+    """How a configuration problem affects the requests for a reverse proxy route."""
 
     IGNORED = auto()
-    """The proxy does not have the route."""
+    """The proxy ignores the route."""
     UNREACHABLE = auto()
     """The proxy cannot connect to the backend."""
     UNRELIABLE = auto()
     """A request works only if the proxy happens to pick the right network or service."""
     OUTRANKED = auto()
-    """The proxy has the route, but another takes its requests."""
+    """The route exists, but another route with a higher priority receives its requests."""
 
 
 @dataclass(frozen=True, slots=True)
 class RouteProblem:
-    """A reason why a route does not work."""
+    """A reason why a reverse proxy route does not work."""
 
     fault: NetworkFault
     effect: RouteEffect
     summary: str
-    """A few words for a list."""
+    """A short label for table cells, such as ``wrong port``."""
     certain: bool = True
-    """False if the state may be intended, so that only a failed request shows a fault."""
+    """False if the configuration may be intentional. The problem is then blamed only if a request actually fails."""
     rival: Key | None = None
-    """The other service or container to which the proxy sends requests of the route."""
+    """The other service or container that receives requests meant for this route."""
 
 
 def problem(
@@ -149,40 +155,43 @@ def problem(
 
 @dataclass(frozen=True, slots=True)
 class ProxyRoute:
-    """A router of Traefik or a ``reverse_proxy`` of Caddy, as its labels intend it."""
+    """A Traefik router or a Caddy ``reverse_proxy`` directive as defined by labels, whether or not it works."""
 
     proxy: ReverseProxy
     owner: Workload
-    """Has the labels."""
+    """The service or container whose labels define the route."""
     name: str
     rule_text: str
     rule: RouterRule | None
-    """``None`` if ``rule_text`` cannot be understood."""
+    """The parsed form of ``rule_text``; ``None`` if it cannot be parsed."""
     priority: int = 0
     bindings: tuple[tuple[int, bool], ...] = ()
-    """(port in the proxy's container, TLS) for each way in. The port is 0 if it is not known."""
+    """(port in the proxy's container, uses TLS) for each entry point of the route. The port is 0 if it is unknown."""
     backend: Workload | None = None
-    """``None`` if the labels lead elsewhere, to ``upstream``."""
+    """The service or container that requests are forwarded to; ``None`` for other targets, named in ``upstream``."""
     upstream: str = ""
     port: int = 0
     port_label: tuple[str, str] = ("", "")
     """The label that sets the port, and its value with ``PORT`` in place of the number."""
     scheme: str = "http"
     networks: tuple[Network, ...] = ()
-    """The backend's networks among which the proxy picks."""
+    """The backend's networks, any of which the proxy may choose for its connections."""
     virtual_ip: bool = False
     """True if the proxy connects to the service's virtual IP instead of its tasks."""
     middlewares: tuple[str, ...] = ()
     options: Mapping[str, str] = field(default_factory=dict)
-    """The labels of a Traefik router, without their common prefix."""
+    """The Traefik router's labels, without the prefix ``traefik.http.routers.NAME.`` in their keys."""
     service_options: Mapping[str, str] = field(default_factory=dict)
-    """The labels of its Traefik service, likewise."""
+    """The Traefik service's labels, without the prefix ``traefik.http.services.NAME.`` in their keys."""
     middleware_options: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """The labels of those Traefik middlewares that labels define, by their entry in ``middlewares``."""
+    """The options of each Traefik middleware that the route uses, by name. Only those defined by labels are included.
+    """
     problems: tuple[RouteProblem, ...] = ()
 
     def middleware_label(self, *prefixes: str) -> str:
-        """Returns ``KEY=VALUE`` for the first option of a middleware that starts with one of ``prefixes``."""
+        """Returns, as ``KEY=VALUE``, the first Traefik middleware label whose option name starts with one of
+        ``prefixes``.
+        """
         for name, options in self.middleware_options.items():
             for option in (one for one in options if one.startswith(prefixes)):
                 return f"traefik.http.middlewares.{name.partition('@')[0]}.{option}={options[option]}"
@@ -216,7 +225,7 @@ class ProxyRoute:
 
     @property
     def places(self) -> list[tuple[str, str]]:
-        """The (host, path) pairs that the rule names. Either is empty for any, and a pattern starts with ``~``."""
+        """The (host, path) pairs that the route's rule matches. Empty means "any", and a regex starts with ``~``."""
 
         def value(matchers: tuple[RouterRule, ...], kind: str) -> str:
             matcher = next((matcher for matcher in matchers if matcher.name.startswith(kind)), None)

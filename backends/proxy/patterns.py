@@ -13,7 +13,7 @@ _PART = re.compile(
     re.DOTALL,
 )
 _CLASS_PART = re.compile(r"\[:\^?[a-z]+:\]|\\[pP](?:\{[^}]*\}|.)|\\.")
-#: Named classes, as far as they contain ASCII characters.
+#: Go's named character classes, translated for ASCII text only.
 _CLASSES = {
     **dict.fromkeys(("[:alpha:]", r"\pL", r"\p{L}"), "A-Za-z"),
     **dict.fromkeys(("[:digit:]", r"\pN", r"\p{N}", r"\p{Nd}"), "0-9"),
@@ -30,7 +30,7 @@ _SEPARATED = re.compile(r"(\[[\w-]+\]|\\[wd])[+*]\\\.")
 
 
 def unsupported(pattern: str) -> str:
-    """Names a construct of other dialects that Go rejects; empty if the pattern has none."""
+    """Describes a construct in a regex that Go does not support, such as a look-ahead; empty if there is none."""
     for part in _PART.findall(pattern):
         if part in ("(?=", "(?!", "(?<=", "(?<!"):
             return f"look-arounds such as {part}…)"
@@ -42,7 +42,7 @@ def unsupported(pattern: str) -> str:
 
 
 def search(pattern: str, text: str) -> bool | None:
-    """Returns whether a pattern matches; ``None`` if Python cannot safely evaluate it."""
+    """Returns whether a Go regex matches ``text``; ``None`` if Python cannot evaluate it, or might take too long."""
     if unsupported(pattern) or (r"\p" in pattern and not text.isascii()):
         return None
     try:
@@ -57,7 +57,7 @@ def search(pattern: str, text: str) -> bool | None:
 
 
 def _translated(pattern: str) -> Iterator[str]:
-    """Yields the parts of a pattern in Python's syntax. Raises ``KeyError`` for a class that is not known."""
+    """Translates a Go regex to Python's syntax, piece by piece. Raises ``KeyError`` for an unknown character class."""
     for part in _PART.findall(pattern):
         if part.startswith(r"\Q"):
             yield re.escape(part[2:].removesuffix(r"\E"))

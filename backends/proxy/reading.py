@@ -1,4 +1,7 @@
-"""Reads what snapshots lack about routes: the static configuration files of proxies, and the ports of backends."""
+"""Reads reverse proxies' static configuration files, and the ports on which their backends listen.
+
+Neither is part of the cluster state that dnet-tui keeps loaded.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ _TIMEOUT = 2.0
 
 
 async def read_static_files(cluster: Cluster) -> StaticFiles:
-    """Returns the static configuration files of the proxies that may have one. Never raises ``BackendError``."""
+    """Reads the static configuration file, such as ``traefik.yml``, of each proxy. Never raises ``BackendError``."""
     snapshot, files = cluster.snapshot, dict[str, tuple[str, str] | None]()
 
     async def read(proxy: ReverseProxy) -> None:
@@ -40,9 +43,10 @@ async def read_static_files(cluster: Cluster) -> StaticFiles:
 async def read_listeners(
     cluster: Cluster, keys: Iterable[Key], nodes: Collection[str], min_age: float = 0
 ) -> Listeners:
-    """Returns the TCP ports of the given services and containers, from their oldest container on ``nodes``.
+    """Returns the TCP ports on which the given services and containers listen.
 
-    A container younger than ``min_age`` seconds is left out, as it may not have opened all its ports.
+    For a service, its oldest container on one of ``nodes`` is inspected. A container younger than ``min_age`` seconds
+    is skipped, as it may not have opened all its ports yet.
     """
     listeners: dict[str, dict[int, bool]] = {}
 
@@ -67,7 +71,7 @@ def _containers(snapshot: Snapshot, key: Key) -> list[tuple[str, str]]:
 
 
 async def _static_file(cluster: Cluster, proxy: ReverseProxy) -> tuple[str, str] | None:
-    """Returns the path and text of the file that Traefik uses; ``None`` if it has none.
+    """Returns the path and text of Traefik's static configuration file; ``None`` if there is no such file.
 
     Raises ``LookupError`` if the file cannot be read.
     """

@@ -28,7 +28,11 @@ def routes_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy], listeners: Li
 
 
 def intended(routes: Sequence[ProxyRoute]) -> list[ProxyRoute]:
-    """Keeps each route only for the proxies with which it works best: the others are not meant to serve it."""
+    """Filters out routes that are probably meant for another proxy, in a cluster with several reverse proxies.
+
+    Every proxy reads the same labels, so a route appears once per proxy. Only the entries with the fewest problems are
+    kept, and running proxies are preferred.
+    """
 
     def rank(route: ProxyRoute) -> tuple[bool, int]:
         return not route.proxy.workload.running, len(route.problems)
@@ -41,6 +45,6 @@ def intended(routes: Sequence[ProxyRoute]) -> list[ProxyRoute]:
 
 
 def route_faults(routes: Iterable[ProxyRoute]) -> list[NetworkFault]:
-    """Returns the first fault of each route, unless the route may be switched off on purpose."""
+    """Returns the first problem of each proxy route, skipping routes that may be disabled or stopped on purpose."""
     firsts = (one.problems[0] for one in routes if one.problems and one.proxy.workload.running and one.owner.running)
     return list({one.fault.message: one.fault for one in firsts if one.certain}.values())

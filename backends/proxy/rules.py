@@ -25,13 +25,13 @@ _V3_NAMES = {name.lower(): name for name in _V3}
 #: The matchers of v2, with their names in v3.
 _V2_NAMES = {name.lower(): name for name in ("Host", "HostRegexp", "Path", "PathPrefix", "Method", "ClientIP", "Query")}
 _V2_NAMES |= {"hostheader": "Host", "headers": "Header", "headersregexp": "HeaderRegexp"}
-#: A variable of v2: ``{name}`` or ``{name:pattern}``.
+#: A placeholder in a Traefik v2 rule: ``{name}`` or ``{name:pattern}``.
 _VARIABLE = re.compile(r"\{[A-Za-z_]\w*(?::((?:[^{}]|\{[^{}]*\})+))?\}")
 
 
 @dataclass(frozen=True, slots=True)
 class RouterRule:
-    """A matcher with its arguments, or one of the operators ``&&``, ``||`` and ``!`` with its operands."""
+    """A node in a parsed Traefik rule: a matcher such as ``Host`` with its arguments, or ``&&``, ``||`` or ``!``."""
 
     name: str
     arguments: tuple[str, ...] = ()
@@ -44,7 +44,11 @@ class RouterRule:
         return f"!{parts[0]}" if self.name == "!" else f" {self.name} ".join(parts)
 
     def evaluate(self, matcher: Callable[[RouterRule], bool | None]) -> bool | None:
-        """Returns whether the rule holds; ``None`` if that depends on a matcher whose result is ``None``."""
+        """Evaluates the rule, calling ``matcher`` for each condition such as ``Host(...)``.
+
+        ``matcher`` returns ``None`` for "unknown". If the overall result depends on such a condition, it is ``None``
+        too.
+        """
         if not self.operands:
             return matcher(self)
         results = [one.evaluate(matcher) for one in self.operands]
@@ -54,7 +58,11 @@ class RouterRule:
         return decisive if decisive in results else None if None in results else not decisive
 
     def alternatives(self) -> list[tuple[RouterRule, ...]]:
-        """Returns the first sets of matchers, each of which satisfies the rule. Negations are left out."""
+        """Expands the rule into alternatives, each a tuple of matchers that must all match.
+
+        For example, ``A && (B || C)`` gives ``[(A, B), (A, C)]``. Negated matchers are left out, and at most
+        ``_MAX_ALTERNATIVES`` are returned.
+        """
         if self.name == "||":
             return [matchers for one in self.operands for matchers in one.alternatives()][:_MAX_ALTERNATIVES]
         if self.name != "&&":
@@ -68,17 +76,19 @@ class RouterRule:
 
 @dataclass(frozen=True, slots=True)
 class RoutedRequest:
-    """What a proxy sees of a GET request."""
+    """The parts of an HTTP GET request that a reverse proxy uses to choose a route."""
 
     host: str
     path: str
     query: str = ""
     tls: bool = False
     port: int = 0
-    """The port in the proxy's container."""
+    """The port inside the proxy's container on which the request arrives."""
 
     def satisfies(self, matcher: RouterRule) -> bool | None:
-        """Returns whether the request satisfies one matcher; ``None`` if that is not known."""
+        """Returns whether the request satisfies one Traefik matcher, such as ``Host(...)``; ``None`` if that is
+        unknown.
+        """
         first, path = "".join(matcher.arguments[:1]), unquote(self.path)
         values = [value for name, value in parse_qsl(self.query, keep_blank_values=True) if name == first]
         match matcher.name, matcher.arguments[1:]:
@@ -113,7 +123,10 @@ def parse_rule(text: str, syntax: str) -> RouterRule:
 
 
 def is_catch_all(text: str) -> bool:
-    """Returns whether a rule, once repaired, takes whole sites whose hosts it does not name."""
+    """Returns whether a Traefik rule is a catch-all: limited neither to an exact host name nor to certain paths.
+
+    Common syntax mistakes in the rule are corrected first.
+    """
 
     def limits(matcher: RouterRule) -> bool:
         if matcher.name.startswith("Path"):
@@ -125,7 +138,10 @@ def is_catch_all(text: str) -> bool:
 
 
 def contradiction(rule: RouterRule) -> tuple[RouterRule, ...]:
-    """Returns two matchers that exclude each other, if no request can satisfy the rule; else nothing."""
+    """Returns two conflicting matchers if a Traefik rule can never match, such as two ``Host`` joined by ``&&``.
+
+    Returns an empty tuple otherwise.
+    """
     pairs = [
         next((pair for pair in combinations(matchers, 2) if _exclude(*pair)), ()) for matchers in rule.alternatives()
     ]
@@ -133,7 +149,7 @@ def contradiction(rule: RouterRule) -> tuple[RouterRule, ...]:
 
 
 def without_contradictions(rule: RouterRule) -> RouterRule:
-    """Returns the rule with ``||`` between the matchers that exclude each other."""
+    """Repairs a Traefik rule by replacing ``&&`` with ``||`` between matchers that can never both match."""
     if not rule.operands or rule.name == "!":
         return rule
     groups: list[list[RouterRule]] = []
@@ -146,7 +162,7 @@ def without_contradictions(rule: RouterRule) -> RouterRule:
 
 
 def _exclude(a: RouterRule, b: RouterRule) -> bool:
-    """Returns whether two matchers ask for different hosts, or for different paths."""
+    """Returns whether two Traefik matchers can never both match, because they require different hosts or paths."""
     if not ({a.name, b.name} <= {"Path", "PathPrefix"} or a.name == b.name == "Host"):
         return False
     samples = (RoutedRequest(one.arguments[0].lower().removesuffix("."), one.arguments[0]) for one in (a, b))
@@ -154,7 +170,7 @@ def _exclude(a: RouterRule, b: RouterRule) -> bool:
 
 
 def allows(constraints: str, labels: Mapping[str, str]) -> bool | None:
-    """Returns whether labels satisfy a provider's ``constraints``; ``None`` if that is not known."""
+    """Returns whether ``labels`` satisfy the ``constraints`` expression of a Traefik provider; ``None`` if unknown."""
 
     def holds(matcher: RouterRule) -> bool | None:
         match matcher.name, matcher.arguments:
@@ -171,13 +187,19 @@ def allows(constraints: str, labels: Mapping[str, str]) -> bool | None:
 
 
 def required_labels(constraints: str) -> dict[str, str]:
-    """Returns the labels that the first alternative of valid ``constraints`` asks for."""
+    """Returns the labels that a Traefik ``constraints`` expression requires with ``Label(key, value)``.
+
+    If the expression has alternatives (``||``), the first is used. The expression must be valid.
+    """
     matchers = _parse(constraints).alternatives()[0]
     return {one.arguments[0]: one.arguments[1] for one in matchers if one.name == "Label" and len(one.arguments) == 2}
 
 
 def repaired(text: str, syntax: str) -> str:
-    """Returns the rule that an invalid one probably means, valid in ``syntax``; an empty string if there is none."""
+    """Corrects common mistakes in a Traefik rule, such as missing backticks.
+
+    Returns a rule that is valid in ``syntax`` (``v2`` or ``v3``), or an empty string if it cannot be repaired.
+    """
     quoted = re.sub(r"\(([\w./-]+)\)", r"(`\1`)", text.strip("\"' ").replace("'", "`").replace("\\`", "`"))
     quoted = re.sub(r"(?i)\b(Path(?:Prefix)?\(`)(?=\w)", r"\1/", quoted)
     quoted = re.sub(r"(?i)\b(Host\(`)(?:https?://)?([\w.-]+)(?::\d+)?/?`", r"\1\2`", quoted)

@@ -1,4 +1,4 @@
-"""Derives the routes of one Traefik from labels, as its Swarm and Docker providers do."""
+"""Derives a Traefik instance's routes from labels, in the same way as Traefik's Swarm and Docker providers."""
 
 from __future__ import annotations
 
@@ -44,14 +44,17 @@ def entry_points(proxy: ReverseProxy) -> dict[str, int]:
 
 
 def certificate_resolvers(proxy: ReverseProxy) -> list[str] | None:
-    """Returns the names of the resolvers in lower case; ``None`` if they are not known."""
+    """Returns the lower-case names of Traefik's certificate resolvers; ``None`` if its settings could not be read."""
     if proxy.settings is None:
         return None
     return sorted({key.split(".")[1] for key in proxy.settings if key.startswith("certificatesresolvers.")})
 
 
 def certificate_resolver(route: ProxyRoute, port: int) -> str:
-    """Returns the resolver of a router. Any TLS option of the router replaces all those of the entry point."""
+    """Returns the name of the certificate resolver that a Traefik router uses on ``port``; empty if it has none.
+
+    The entry point's resolver applies only if the router has no TLS options of its own.
+    """
     if _has_tls(route.options):
         return route.options.get("tls.certresolver", "")
     name = next((name for name, number in entry_points(route.proxy).items() if number == port), "")
@@ -104,7 +107,10 @@ class TraefikRoutes:
                 yield self._route(source, name, options)
 
     def tcp_catch_alls(self) -> Iterator[tuple[set[int], RouteProblem]]:
-        """Yields the ports on which a TCP router takes all connections without TLS, with that problem."""
+        """Finds Traefik TCP routers with the rule ``HostSNI(`*`)`` and no TLS, which capture all plain HTTP requests.
+
+        For each, yields the affected ports and a description of the problem.
+        """
         for source in (one for one in self._sources if not one.problems and self._is_wanted(one)):
             for name, options in source.labels.group("routers", "tcp").items():
                 if re.fullmatch(r"(?i)\s*HostSNI\(`\*`\)\s*", options.get("rule", "")) and not _has_tls(options):
@@ -113,7 +119,7 @@ class TraefikRoutes:
                     label = f"traefik.tcp.routers.{name}.entrypoints"
                     fix = owner.relabel({label: spare[0]}) if len(spare) == 1 and source.swarm else ""
                     message = (
-                        f"The TCP router {name} on {owner.name} takes all connections without TLS on the entry points "
+                        f"The TCP router {name} on {owner.name} takes all non-TLS connections on the entry points "
                         f"{listing(names)}, before any HTTP router."
                     )
                     hint = f"give it an entry point of its own, in {label}"
@@ -130,7 +136,10 @@ class TraefikRoutes:
         return self._settings.get(f"providers.{self._provider(source)}.{name}", default)
 
     def _source(self, owner: Workload) -> LabelSource | None:
-        """Returns the labels of ``owner`` if it is meant to be routed, and the reasons why Traefik ignores them."""
+        """Parses the Traefik labels of a service or container, and collects any reasons why Traefik would ignore them.
+
+        Returns ``None`` if ``owner`` has no labels that are meant for this proxy.
+        """
         own, inner = traefik_only(owner.labels), traefik_only(owner.container_labels)
         if not own and not inner:
             return None
@@ -181,7 +190,10 @@ class TraefikRoutes:
         return source
 
     def _is_wanted(self, source: LabelSource) -> bool:
-        """Returns whether ``source`` is meant to have a route. If not, others may still refer to its definitions."""
+        """Returns whether a service or container is meant to get a Traefik route of its own.
+
+        Even if it is not, other routers may use the middlewares and Traefik services that its labels define.
+        """
         return (
             "enable" in source.labels.values or source.labels.has("http.routers.") or self._exposes_by_default(source)
         )
@@ -190,7 +202,10 @@ class TraefikRoutes:
         return self._proxy.settings is not None and is_true(self._setting(source, "exposedbydefault", "true"))
 
     def _knows_swarm_labels(self) -> bool:
-        """``traefik.swarm.*`` exists since 3.2.2. A shorter version stands for its newest release."""
+        """Returns whether this Traefik version supports ``traefik.swarm.*`` labels, which were added in 3.2.2.
+
+        A partial version such as 3.2 is taken to mean its latest release.
+        """
         return (*self._proxy.version, 99, 99)[:3] >= (3, 2, 2)
 
     def _uses_virtual_ip(self, source: LabelSource) -> bool:
@@ -210,7 +225,7 @@ class TraefikRoutes:
         fix = proxy.workload.update("--args", join((*proxy.arguments, *added))) if proxy.arguments else ""
         message = f"{proxy.name} does not read the labels of services: its static configuration lacks {flag[2:]}."
         hint = "Traefik ignores its arguments if it finds a configuration file" if proxy.files and not fix else ""
-        certain = self._reads_containers  # without any provider for labels, they are meant for another proxy
+        certain = self._reads_containers  # if this proxy reads no labels at all, they are meant for another proxy
         return problem(FaultCause.NO_ROUTER, owner, "no Swarm provider", message, fix, hint, certain=certain)
 
     def _exclusions(self, source: LabelSource, enable: str | None) -> Iterator[RouteProblem]:
@@ -241,7 +256,7 @@ class TraefikRoutes:
                 yield self._port_problem(owner, name, "")
 
     def _port_problem(self, owner: Workload, service: str, value: str) -> RouteProblem:
-        """Returns the problem of a port label that is missing, or whose ``value`` is not a port."""
+        """Reports a Traefik service's ``loadbalancer.server.port`` label as missing, or its ``value`` as invalid."""
         listening, label = (
             checks.open_ports(self._listeners.get(owner.key.id, {})),
             f"traefik.http.services.{service}.{_PORT}",
@@ -265,7 +280,7 @@ class TraefikRoutes:
         problems = list(source.problems)
         text, rule = self._rule(source, name, options, problems)
         middlewares = items(options.get("middlewares", ""))
-        is_demoted = len(problems) > len(source.problems) and is_catch_all(text)  # as its fix does
+        is_demoted = len(problems) > len(source.problems) and is_catch_all(text)  # its fix sets priority 1
         route = ProxyRoute(
             self._proxy,
             source.owner,
@@ -285,7 +300,10 @@ class TraefikRoutes:
         route = replace(route, middleware_options=definitions)
         service = options.get("service", "")
         if not service and len(source.services) > 1:
-            message = f"Traefik ignores the router {name}: {source.owner.name} has several services, and it names none."
+            message = (
+                f"Traefik ignores the router {name}: {source.owner.name} defines several Traefik services, "
+                "and the router does not specify which to use."
+            )
             fix = _relabel(
                 source,
                 name,
@@ -298,7 +316,7 @@ class TraefikRoutes:
         service = service or next(iter(source.services))
         if service == "api@internal" and self._settings and not self._has_api():
             message = f"The router {name} on {source.owner.name} uses api@internal, but {self._proxy.name} has no API."
-            hint = "the static configuration lacks api; protect the router with a middleware before you add it"
+            hint = "enable api in the static configuration, but first protect the router with a middleware"
             problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "API not enabled", message, "", hint))
         if target is None:
             return replace(route, upstream=service, problems=tuple(problems))
@@ -331,14 +349,14 @@ class TraefikRoutes:
                 rule = without_contradictions(rule)
                 message = (
                     f"The router {name} on {source.owner.name} matches no request: "
-                    f"its rule asks for both {pair[0]} and {pair[1]}."
+                    f"its rule requires both {pair[0]} and {pair[1]}."
                 )
-                # The text of a rule is in the syntax of v3.
+                # str(rule) is in v3 syntax, which Traefik v2 does not accept for some matchers.
                 is_usable = not contradiction(rule) and (
                     dialect != "v2" or not re.search("Regexp|Header|Query", str(rule))
                 )
                 fix = _relabel(source, name, "rule", str(rule)) if is_usable else ""
-                hint = "&& means that both must match, || that either must"
+                hint = "&& requires both to match; use || to match either"
                 problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "impossible rule", message, fix, hint))
             return text, rule
         meant = repaired(text, syntax or "v3")
@@ -367,7 +385,7 @@ class TraefikRoutes:
         return tuple((ports[one], tls or self._enables_tls(one)) for one in used)
 
     def _used_entry_points(self, options: Mapping[str, str]) -> list[str]:
-        """Returns the entry points that a router names and that exist, or else the default ones."""
+        """Returns a Traefik router's entry points: the valid ones that it lists, or the defaults if it lists none."""
         if named := items(options.get("entrypoints", "").lower()):
             return [one for one in named if one in self._entry_points]
         defaults = [
@@ -382,7 +400,11 @@ class TraefikRoutes:
     def _reference(
         self, source: LabelSource, router: str, kind: str, text: str, named: Sequence[str], problems: list[RouteProblem]
     ) -> LabelSource | None:
-        """Returns the labels that define the service or middleware ``text``, one of those that a router names."""
+        """Resolves a Traefik router's reference to a service or middleware, such as ``auth@swarm``.
+
+        ``text`` is the reference, and ``named`` holds all references in the same label. Returns the labels that contain
+        the definition, or ``None`` if there are none. Any problems are appended to ``problems``.
+        """
         name, _, provider = text.partition("@")
         if provider not in ("", "docker", "swarm"):
             return None
@@ -413,7 +435,10 @@ class TraefikRoutes:
     def _lost_middleware(
         self, source: LabelSource, router: str, name: str, definer: LabelSource, reason: RouteProblem
     ) -> RouteProblem:
-        """Returns the problem of a router whose middleware is on a service that Traefik ignores for ``reason``."""
+        """Reports a router that uses a middleware defined on another swarm service, whose labels Traefik ignores.
+
+        ``reason`` says why Traefik ignores them.
+        """
         owner, other = source.owner, definer.owner.name
         message = f"The router {router} on {owner.name} uses the middleware {name} of {other}. {reason.fault.message}"
         if reason.fault.cause is not FaultCause.NO_ROUTER:
@@ -456,7 +481,11 @@ class TraefikRoutes:
         return replace(route, problems=tuple(problems))
 
     def _networks(self, source: LabelSource, problems: list[RouteProblem]) -> tuple[Network, ...]:
-        """Returns the networks among which Traefik picks: the selected one if the backend is on it, else all."""
+        """Returns the backend's networks that Traefik may connect over, and appends any network problem to
+        ``problems``.
+
+        This is the configured network if the backend is attached to it, and otherwise all of the backend's networks.
+        """
         proxy, backend, values = self._proxy, source.owner, source.labels.values
         modern = self._knows_swarm_labels() and source.swarm
         prefix = "docker"
@@ -475,12 +504,12 @@ class TraefikRoutes:
             fix = backend.relabel({label: shared[0].name}) if source.swarm else ""
             only = f"{proxy.name} reaches it only on {listing([one.name for one in shared])}"
             if len(candidates) == 1:
-                message = f"{proxy.name} is told to connect to {backend.name} on {wanted}, but is not on that network."
+                message = f"{proxy.name} is configured to reach {backend.name} on {wanted}, but is not on that network."
                 effect, summary = RouteEffect.UNREACHABLE, "wrong network"
             else:
                 why = f"it is not on {wanted}" if wanted else f"it lacks the label {label}"
                 message = (
-                    f"{proxy.name} picks any network of {backend.name}, because {why}, "
+                    f"{proxy.name} picks an arbitrary network of {backend.name}, because {why}, "
                     f"and cannot reach it on {listing(foreign)}."
                 )
                 effect, summary = RouteEffect.UNRELIABLE, "ambiguous network"
@@ -492,7 +521,11 @@ class TraefikRoutes:
 
 
 def _relabel(source: LabelSource, router: str, option: str, value: str) -> str:
-    """Returns the command that corrects an option of a router. A catch-all must not come to outrank other routes."""
+    """Returns the command that sets one option of a Traefik router by changing its label; empty if none is safe.
+
+    A repaired catch-all router could take the requests of other routers. So it is given priority 1, and no command is
+    offered if its labels set a higher priority.
+    """
     if not value or not source.swarm:
         return ""
     changed = {option: value}

@@ -1,4 +1,4 @@
-"""Finds the routers, services and middlewares that several Swarm services define under one name."""
+"""Finds Traefik routers, services and middlewares whose name is used in the labels of several swarm services."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ Definition = tuple[str, str]
 def conflicts(
     source: LabelSource, definers: Mapping[str, Mapping[str, Sequence[LabelSource]]]
 ) -> dict[Definition, tuple[RouteProblem]]:
-    """Returns the problem of each definition of ``source`` that collides with another. One fix renames them all.
+    """Finds the Traefik routers, services and middlewares in ``source`` whose names another service also defines.
 
-    Traefik drops definitions that differ. It merges services that differ only in their servers.
+    Traefik ignores definitions that have the same name but differ. It merges services that differ only in their
+    servers. Each returned problem has the same fix, which renames all conflicting definitions in ``source``.
     """
     rivals: dict[Definition, LabelSource] = {}
     for kind in ("routers", "services", "middlewares") if not source.problems else ():
@@ -43,7 +44,10 @@ def conflicts(
 
 
 def _differ(a: LabelSource, b: LabelSource, kind: str, name: str) -> bool:
-    """Compares two definitions without their servers, their spelling, and options that may have their default."""
+    """Returns whether two services' labels define the Traefik router, service or middleware ``name`` differently.
+
+    Server options, case, whitespace and probable default values are ignored.
+    """
 
     def essence(source: LabelSource) -> dict[str, str]:
         options = source.labels.group(kind).get(name, {})
@@ -62,7 +66,10 @@ def _differ(a: LabelSource, b: LabelSource, kind: str, name: str) -> bool:
 
 
 def _are_unrelated(a: LabelSource, b: LabelSource, service: str) -> bool:
-    """Returns whether both route their own rules to a service. Two versions of one application share a rule."""
+    """Returns whether two swarm services that define the same Traefik ``service`` seem to be different applications.
+
+    They are if both route to it, but have no router rule in common. Two versions of one application would share a rule.
+    """
     rules = [
         {one.get("rule") for one in source.routers.values() if one.get("service", service).partition("@")[0] == service}
         for source in (a, b)
@@ -71,7 +78,10 @@ def _are_unrelated(a: LabelSource, b: LabelSource, service: str) -> bool:
 
 
 def _renaming(source: LabelSource, definitions: Collection[Definition]) -> str:
-    """Returns the command that appends the owner's name to definitions, and to its routers' references to them."""
+    """Returns the command that makes conflicting Traefik names unique, by appending the swarm service's name to them.
+
+    It also updates the references to these names in the service's own router labels.
+    """
 
     def renamed(kind: str, reference: str) -> str:
         name = reference.partition("@")[0]

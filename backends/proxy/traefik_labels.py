@@ -10,7 +10,7 @@ from difflib import get_close_matches
 from backends.faults.fault import FaultCause
 from backends.proxy.model import RouteProblem, Workload, problem
 
-#: The valid next parts of a label's key, by the parts before them. ``*`` is a name. Other parts are not checked.
+#: The fields that may follow each prefix of a label's key. ``*`` is any name. Other prefixes are not checked.
 _FIELDS = {
     "": "enable http tcp udp tls docker swarm",
     "docker": "network lbswarm allownonrunning",
@@ -40,15 +40,17 @@ _BOOLEANS = ("1", "t", "T", "true", "True", "TRUE", "0", "f", "F", "false", "Fal
 
 @dataclass(slots=True)
 class TraefikLabels:
-    """Labels with their misspellings corrected. Keys are in lower case, and lack ``traefik.``."""
+    """Parsed Traefik labels, with misspelled keys corrected. Keys are lower-case, without the ``traefik.`` prefix."""
 
     values: dict[str, str] = field(default_factory=dict)
     spelling: dict[str, str] = field(default_factory=dict)
-    """The names of routers, services and middlewares as written, by their lower-case form."""
+    """Maps the lower-case name of each router, service and middleware to its original spelling in the labels."""
     problems: list[RouteProblem] = field(default_factory=list)
 
     def group(self, kind: str, protocol: str = "http") -> dict[str, dict[str, str]]:
-        """Returns the options of each router, service or middleware by name."""
+        """Groups the labels of one ``kind`` (``routers``, ``services`` or ``middlewares``) as ``{name: {option:
+        value}}``.
+        """
         groups: dict[str, dict[str, str]] = {}
         for key, value in self.values.items():
             if key.startswith(f"{protocol}.{kind}.") and key.count(".") > 2:
@@ -62,12 +64,12 @@ class TraefikLabels:
 
 @dataclass(slots=True)
 class LabelSource:
-    """The labels of one service or container, as one provider reads them."""
+    """The Traefik labels of one service or container, as read by Traefik's Swarm or Docker provider."""
 
     owner: Workload
     labels: TraefikLabels
     swarm: bool
-    """True for a service's own labels, false for those of containers."""
+    """True for service labels, false for container labels."""
     problems: list[RouteProblem] = field(default_factory=list)
 
     @property
@@ -84,7 +86,7 @@ class LabelSource:
 
 
 def normalized(name: str) -> str:
-    """Returns the name of a service or container as Traefik writes it."""
+    """Normalizes a service or container name as Traefik does. For example, ``shop_web`` becomes ``shop-web``."""
     return "-".join(re.findall(r"[^\W_]+", name))
 
 
@@ -93,7 +95,11 @@ def items(text: str) -> tuple[str, ...]:
 
 
 def from_version_1(owner: Workload, labels: Mapping[str, str]) -> tuple[dict[str, str], RouteProblem] | None:
-    """Translates the labels of a service that has only those of Traefik 1, and returns them with that problem."""
+    """Detects a service that has only Traefik 1 labels, such as ``traefik.frontend.rule``, and translates them.
+
+    Returns the labels with their modern equivalents added, and a problem to report. Returns ``None`` for other
+    services.
+    """
     hosts = re.match(r"Host: ?([\w.-]+(?:, ?[\w.-]+)*)", labels.get("traefik.frontend.rule", ""))
     if hosts is None or any(key.lower().startswith("traefik.http.") for key in labels):
         return None
@@ -101,12 +107,12 @@ def from_version_1(owner: Workload, labels: Mapping[str, str]) -> tuple[dict[str
     added = {f"traefik.http.routers.{name}.rule": " || ".join(f"Host(`{host}`)" for host in items(hosts[1]))}
     if port := labels.get("traefik.port"):
         added[f"traefik.http.services.{name}.loadbalancer.server.port"] = port
-    # A fix must not leave out a path, a login or a list of addresses.
+    # Offer a fix only if the translation loses nothing, such as a path, authentication or an IP allowlist.
     is_complete = hosts[0] == hosts.string and sum(".frontend." in key for key in labels) == 1
-    message = f"{owner.name} has the labels of Traefik 1, such as traefik.frontend.rule, which later versions ignore."
+    message = f"{owner.name} has Traefik 1 labels, such as traefik.frontend.rule, which later versions ignore."
     fix = owner.relabel(added) if is_complete else ""
     return {**labels, **added}, problem(
-        FaultCause.INVALID_LABELS, owner, "labels of Traefik 1", message, fix, certain=False
+        FaultCause.INVALID_LABELS, owner, "Traefik 1 labels", message, fix, certain=False
     )
 
 
@@ -154,7 +160,11 @@ def read_labels(owner: Workload, labels: Mapping[str, str]) -> TraefikLabels:
 
 
 def _corrected(parts: list[str]) -> tuple[list[str], str]:
-    """Returns the parts of a key with near misses corrected, up to the first unknown one, and that part."""
+    """Corrects typos in the dot-separated ``parts`` of a Traefik label's key.
+
+    Returns the corrected parts and an empty string. If a part is unknown and cannot be corrected, returns the parts up
+    to and including it, and that part.
+    """
     result: list[str] = []
     for part in parts:
         path = ".".join("*" if at == 2 else one.lower() for at, one in enumerate(result))

@@ -1,4 +1,4 @@
-"""Finds the Traefik routers that take the requests of others, now or after a fix."""
+"""Finds Traefik routers that receive requests meant for other routers, or that would do so after a suggested fix."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ from backends.state.wording import listing
 def with_ranking(
     routes: Sequence[ProxyRoute], taken_ports: Sequence[tuple[set[int], RouteProblem]]
 ) -> list[ProxyRoute]:
-    """Adds the problems of routes that lose their requests, and a warning to each fix that would make some lose them.
+    """Returns ``routes`` with a problem added to each Traefik route whose requests go to another router instead.
 
-    ``taken_ports`` are those on which TCP routers take all connections without TLS.
+    Also adds a warning to each suggested fix that would activate a router that takes other routes' requests.
+    ``taken_ports`` lists the ports on which a TCP router takes all non-TLS connections.
     """
     by_host: dict[str, list[ProxyRoute]] = defaultdict(list)
     for route in routes:
@@ -52,7 +53,10 @@ def with_ranking(
 
 
 def _samples(route: ProxyRoute) -> Iterator[RoutedRequest]:
-    """Yields a request for each host, path and entry point of a route that Traefik has, and that forwards requests."""
+    """Yields a sample request for each host, path and entry point of a Traefik route.
+
+    Yields nothing if Traefik ignores the route, or if the route only redirects.
+    """
     if route.having(RouteEffect.IGNORED) or route.only_redirects:
         return
     bindings = route.bindings
@@ -66,7 +70,10 @@ def _samples(route: ProxyRoute) -> Iterator[RoutedRequest]:
 
 
 def _lost_to(rival: ProxyRoute, route: ProxyRoute) -> Iterator[RouteProblem]:
-    """Yields a problem unless ``rival`` seems to be meant to win: it has a priority, redirects, or is more specific."""
+    """Yields a problem if the Traefik router ``rival`` takes the requests of ``route`` by accident.
+
+    It counts as intentional if a priority is set explicitly, or if ``rival`` only redirects or is more specific.
+    """
     # Traefik merges routers and services of the same name.
     is_same = rival.name == route.name or rival.backend is route.backend or rival.port_label == route.port_label
     if rival.backend is None or is_same or rival.only_redirects or "priority" in {*rival.options, *route.options}:
