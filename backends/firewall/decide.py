@@ -141,8 +141,8 @@ def _drops(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
     hits = [hit for hit in walk.drops if hit.is_certain]
     if walk.notrack is None:
         return hits
-    guilty = {hit.rule for hit in PacketWalk(chains, walk.packet, {}, always_track=True).drops}
-    return [replace(hit, is_innocent=hit.rule not in guilty) for hit in hits]
+    blocking_if_tracked = {hit.rule for hit in PacketWalk(chains, walk.packet, {}, always_track=True).drops}
+    return [replace(hit, is_innocent=hit.rule not in blocking_if_tracked) for hit in hits]
 
 
 def _obstacles(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
@@ -176,9 +176,9 @@ def _decision(
     first, remedies = hits[0], [remedy(hit, rules) for hit in hits]
     lines: dict[tuple[str, FirewallRule | None], None] = {}
     # firewalld's commands go first, because a reload of firewalld would undo the other commands.
-    for hit, its_remedy in sorted(zip(hits, remedies, strict=True), key=lambda pair: pair[1].owner != FIREWALLD):
+    for hit, rule_fix in sorted(zip(hits, remedies, strict=True), key=lambda pair: pair[1].owner != FIREWALLD):
         # iptables -D deletes only one of several equal rules.
-        lines |= {(line, hit.rule if " -D " in line else None): None for line in its_remedy.commands}
+        lines |= {(line, hit.rule if " -D " in line else None): None for line in rule_fix.commands}
     owner = remedies[0].owner
     fix = "; ".join(line for line, _ in lines) if owner != DOCKER and remedies[0].commands else ""
     note = "; ".join(dict.fromkeys(one.note for one in (remedies if fix else remedies[:1]) if one.note))

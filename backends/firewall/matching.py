@@ -164,10 +164,10 @@ def _equals(fact: PacketFact, value: str, mask: str) -> bool | None:
     first, _, last = value.partition("-")
     try:
         if isinstance(fact, range):
-            low, high, least, most = int(first, 0), int(last or first, 0), fact[0], fact[-1]
+            low, high, smallest, largest = int(first, 0), int(last or first, 0), fact[0], fact[-1]
             if mask:
-                return low <= least & int(mask, 0) <= high if least == most else None
-            return True if low <= least and most <= high else False if most < low or high < least else None
+                return low <= smallest & int(mask, 0) <= high if smallest == largest else None
+            return True if low <= smallest and largest <= high else False if largest < low or high < smallest else None
         number = int(fact) & int(ip_address(mask)) if mask else int(fact)
         start, end = ip_network(first, strict=False), ip_network(last or first, strict=False)
         return start.version == fact.version and int(start[0]) <= number <= int(end[-1])

@@ -131,7 +131,7 @@ def _is_exception(earlier: FirewallRule, drop: FirewallRule) -> bool:
     if earlier.effect not in (RuleEffect.ACCEPT, RuleEffect.RETURN) or drop.tests("length", "mark", OPAQUE):
         return False
     pairs = ((earlier.values(key), drop.values(key)) for key in ("protocol", "dport", "daddr"))
-    if any(own and its and own != its for own, its in pairs):
+    if any(own and dropped and own != dropped for own, dropped in pairs):
         return False
     by_sender = earlier.tests("saddr") or any(name != "lo" for name in earlier.values("iif"))
     return by_sender or (earlier.tests("dport") and drop.tests("daddr") and not drop.tests("dport"))

@@ -58,10 +58,10 @@ class FirewallPacket:
 
     def reply(self) -> FirewallPacket:
         """Returns the reply to this packet, with the addresses, ports and interfaces swapped."""
-        way_back = {Traversal.INPUT: Traversal.OUTPUT, Traversal.OUTPUT: Traversal.INPUT}
+        opposite = {Traversal.INPUT: Traversal.OUTPUT, Traversal.OUTPUT: Traversal.INPUT}
         return replace(
             self,
-            traversal=way_back.get(self.traversal, self.traversal),
+            traversal=opposite.get(self.traversal, self.traversal),
             source=self.destination,
             destination=self.source,
             source_port=self.port,

@@ -30,11 +30,11 @@ def packets(
     packet is followed by its reply.
     """
     local = frozenset({own, *(text.partition("/")[0] for one in node.interfaces for text in one.addresses)})
-    for way, ends in ((Traversal.INPUT, incoming), (Traversal.OUTPUT, outgoing)):
+    for traversal, ends in ((Traversal.INPUT, incoming), (Traversal.OUTPUT, outgoing)):
         for peer, name in ends:
             (port, protocol), link = split_port(name), _interface(node, own, peer)
-            packet = FirewallPacket(way, protocol or "esp", peer, own, 0, port, size, link, local_addresses=local)
-            if way is Traversal.OUTPUT:
+            packet = FirewallPacket(traversal, protocol or "esp", peer, own, 0, port, size, link, local_addresses=local)
+            if traversal is Traversal.OUTPUT:
                 packet = replace(packet, source=own, destination=peer, in_interface="", out_interface=link)
             yield replace(packet, is_one_way=protocol != "tcp")
             if protocol == "tcp":

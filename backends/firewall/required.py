@@ -76,7 +76,9 @@ class NodeFirewall:
 
         Empty if neither ufw nor firewalld is active, and no chain denies traffic by default.
         """
-        programs = {chain.program for way in (Traversal.INPUT, Traversal.OUTPUT) for chain in self._closed(way)}
+        programs = {
+            chain.program for traversal in (Traversal.INPUT, Traversal.OUTPUT) for chain in self._closed(traversal)
+        }
         is_firewalld = any("table inet firewalld" in text for text in self._node.firewall.unread)
         manager = FIREWALLD if is_firewalld else manager_of(self._chains)
         return manager or ("nft" if "nft" in programs else "iptables" if programs else "")
@@ -89,24 +91,26 @@ class NodeFirewall:
         lines = self._ufw() if format == UFW else self._firewalld() if format == FIREWALLD else self._plain(format)
         return list(dict.fromkeys(filter(None, lines)))
 
-    def _defaults(self, way: Traversal, peer: str) -> list[RuleHit]:
+    def _defaults(self, traversal: Traversal, peer: str) -> list[RuleHit]:
         """Returns the default-deny rules or policies that apply to traffic with the address ``peer``.
 
         They are found by evaluating the firewall for a packet to an unused port.
         """
         ends = [(peer, f"{_UNUSED_PORT} udp")]
-        if way is Traversal.FORWARD:
-            packet = FirewallPacket(way, "udp", "172.18.0.2", peer, 0, _UNUSED_PORT, 60, "docker_gwbridge", "other")
+        if traversal is Traversal.FORWARD:
+            packet = FirewallPacket(
+                traversal, "udp", "172.18.0.2", peer, 0, _UNUSED_PORT, 60, "docker_gwbridge", "other"
+            )
         else:
-            sides = (ends, ()) if way is Traversal.INPUT else ((), ends)
+            sides = (ends, ()) if traversal is Traversal.INPUT else ((), ends)
             packet = next(packets(self._node, self._traffic.address, *sides))
         drops = PacketWalk(self._chains, packet, {}).drops
         return [hit for hit in drops if hit.is_certain and not is_narrow(hit.chain, hit.rule)]
 
-    def _closed(self, way: Traversal) -> list[Chain]:
+    def _closed(self, traversal: Traversal) -> list[Chain]:
         """Returns the firewall's base chains that drop traffic by default, except those that firewalld manages."""
         peers = (_STRANGER, *(peer for peer, _ in self._traffic.incoming[:1]))
-        hits = (hit for peer in peers for hit in self._defaults(way, peer) if hit.visited[0].hook == way)
+        hits = (hit for peer in peers for hit in self._defaults(traversal, peer) if hit.visited[0].hook == traversal)
         return list(dict.fromkeys(hit.visited[0] for hit in hits if owner_of(hit.chain, hit.rule) != FIREWALLD))
 
     def _ufw(self) -> Iterator[str]:
@@ -128,8 +132,8 @@ class NodeFirewall:
     def _plain(self, format: str) -> Iterator[str]:
         is_nft = format == "nft"
 
-        def closed(way: Traversal) -> list[Chain]:
-            return [chain for chain in self._closed(way) if (chain.program == "nft") == is_nft]
+        def closed(traversal: Traversal) -> list[Chain]:
+            return [chain for chain in self._closed(traversal) if (chain.program == "nft") == is_nft]
 
         inputs = closed(Traversal.INPUT)
         if not inputs and is_nft:

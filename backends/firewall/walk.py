@@ -93,13 +93,13 @@ class _Stage(NamedTuple):
 
 
 def _stages(packet: FirewallPacket) -> Iterator[_Stage]:
-    family, way = family_of(packet), packet.traversal
+    family, traversal = family_of(packet), packet.traversal
 
     def stage(family: str, hook: str, iif: str, oif: str) -> _Stage:
         has_in, has_out = hook in ("prerouting", "input", "forward"), hook in ("forward", "output", "postrouting")
         return _Stage(family, hook, iif if has_in else None, oif if has_out else None)
 
-    if way is Traversal.BRIDGE:
+    if traversal is Traversal.BRIDGE:
         bridge = packet.in_interface or packet.out_interface
         yield _Stage("netdev", "ingress", packet.in_port)
         for hook in _IP_HOOKS[Traversal.FORWARD]:
@@ -108,13 +108,13 @@ def _stages(packet: FirewallPacket) -> Iterator[_Stage]:
                 yield stage(family, hook, bridge, bridge)
         yield _Stage("netdev", "egress", None, packet.out_port)
         return
-    if way is not Traversal.OUTPUT:
+    if traversal is not Traversal.OUTPUT:
         if packet.in_port:
             yield _Stage("netdev", "ingress", packet.in_port)
             yield from (_Stage("bridge", hook, packet.in_port) for hook in _IP_HOOKS[Traversal.INPUT])
         yield _Stage("netdev", "ingress", packet.in_interface)
-    yield from (stage(family, hook, packet.in_interface, packet.out_interface) for hook in _IP_HOOKS[way])
-    if way is not Traversal.INPUT:
+    yield from (stage(family, hook, packet.in_interface, packet.out_interface) for hook in _IP_HOOKS[traversal])
+    if traversal is not Traversal.INPUT:
         yield _Stage("netdev", "egress", None, packet.out_interface)
         if packet.out_port:
             yield from (_Stage("bridge", hook, None, packet.out_port) for hook in _IP_HOOKS[Traversal.OUTPUT])

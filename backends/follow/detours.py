@@ -72,9 +72,9 @@ def _rejoins(journey: Journey, request: Leg, transit: Transit, later: Sequence[T
     """
     here, home = transit.namespace, _home(journey, transit.destination)
     passed = [one.namespace for one in request.transits]
-    way_back = passed[: passed.index(here)] if transit.packet.is_reply and here in passed else []
+    return_path = passed[: passed.index(here)] if transit.packet.is_reply and here in passed else []
     return any(
-        space in way_back or home == space.node_id != here.node_id or transit.destination in journey.addresses(space)
+        space in return_path or home == space.node_id != here.node_id or transit.destination in journey.addresses(space)
         for space in (one.namespace for one in later)
     )
 
@@ -101,9 +101,9 @@ def _expected_exit(journey: Journey, request: Leg, transit: Transit) -> _Expecte
         for arrival in request.transits
         if transit.packet.is_reply and arrival.namespace == space and arrival.packet.source == to
     }
-    if came := [link for link in own if link.details.name in incoming]:
-        subnet = _subnet(came[0], to) if came[0] in direct else ""
-        return _ExpectedExit(came, f"the request came in on {came[0].details.name}", subnet)
+    if entry_links := [link for link in own if link.details.name in incoming]:
+        subnet = _subnet(entry_links[0], to) if entry_links[0] in direct else ""
+        return _ExpectedExit(entry_links, f"the request came in on {entry_links[0].details.name}", subnet)
     if not direct:
         return None
     if not _home(journey, to) and not owners and transit.departure is not None and transit.departure.link in direct:

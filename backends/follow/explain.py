@@ -237,8 +237,8 @@ def _own_links(followed: FollowedPacket, transit: Transit) -> tuple[list[PathLin
     """Returns two lists: the interfaces on which a packet entered a namespace, and the one on which it should leave."""
     out = transit.routing.route.interface if transit.routing is not None and not transit.is_local else ""
     link = partial(followed.journey.link, transit.namespace)
-    came = (transit.packet.in_port, transit.packet.in_interface)
-    return [link(name) for name in came if name], [link(name) for name in (out,) if name]
+    incoming = (transit.packet.in_port, transit.packet.in_interface)
+    return [link(name) for name in incoming if name], [link(name) for name in (out,) if name]
 
 
 def _at_last_sighting(tail: Sequence[PathStep], segment: list[PathLink]) -> tuple[list[PathLink], list[PathLink]]:
@@ -289,8 +289,8 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
         yield links.wrong_mac(transit, sender, owner)
         yield links.wrong_port(journey, tail, owner)
     if unresolved:
-        asked = [one for one in journey.steps("arp request") if one.seen.destination == transit.next_hop]
-        tail = sorted((one for one in asked if one.link in segment), key=lambda one: segment.index(one.link))
+        arp_requests = [one for one in journey.steps("arp request") if one.seen.destination == transit.next_hop]
+        tail = sorted((one for one in arp_requests if one.link in segment), key=lambda one: segment.index(one.link))
         yield from _arp_filters(followed, transit, sender, owner)
         if owner is not None:
             yield links.unanswered(journey, transit.next_hop, owner)

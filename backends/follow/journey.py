@@ -157,8 +157,8 @@ class Journey:
                     yield PathStep(self.link(space, seen.interface), seen)
 
     def link(self, namespace: PathNamespace, name: str) -> PathLink:
-        found = (one for one in self.links if one.namespace == namespace and one.details.name == name)
-        return next(found, PathLink(namespace, LinkDetails(name=name)))
+        matches = (one for one in self.links if one.namespace == namespace and one.details.name == name)
+        return next(matches, PathLink(namespace, LinkDetails(name=name)))
 
     def addresses(self, namespace: PathNamespace) -> frozenset[str]:
         links = self.captures[namespace].links

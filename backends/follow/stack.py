@@ -59,8 +59,11 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
         is_expected |= not transit.is_tunnel and not plan.is_served and packet.destination in packet.local_addresses
         # Docker's own rule is right as long as a container has the address.
         is_alive = address in plan.held.get(space.node_id, ()) or bool(space.at)
-        is_its_doing = decision is not None and decision.rewritten not in (None, (packet.destination, packet.port))
-        if not is_expected and is_its_doing and rule is not None and not (rule.owner == "Docker" and is_alive):
+        is_rewritten_by_rule = decision is not None and decision.rewritten not in (
+            None,
+            (packet.destination, packet.port),
+        )
+        if not is_expected and is_rewritten_by_rule and rule is not None and not (rule.owner == "Docker" and is_alive):
             message = f"A NAT rule {'in' if space.at else 'on'} {space} redirects {change}."
             cause = FaultCause.STALE_PORT_RULE if rule.owner == "Docker" else FaultCause.FIREWALL
             return fault_in(space, cause, message, fix, text, rule.note)
@@ -87,13 +90,14 @@ def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> Ne
     source = reply.departure.seen.source if reply.departure is not None and reply.arrival is None else ""
     if request.arrival is None or source in ("", request.arrival.seen.destination, request.packet.destination):
         return None
-    asked = request.arrival.seen.destination
+    requested = request.arrival.seen.destination
     message = (
-        f"{request.namespace} receives requests on {asked}, but replies from {source}: the client discards the replies."
+        f"{request.namespace} receives requests on {requested}, but replies from {source}: "
+        "the client discards the replies."
     )
     hint = "a UDP server that listens on all addresses replies from the primary address of the outgoing interface"
     advice = (
-        f"bind the server or publish its port on {asked} only, or connect to {source}"
+        f"bind the server or publish its port on {requested} only, or connect to {source}"
         if journey.plan.protocol == "udp"
         else "a NAT rule changes the source address"
     )
@@ -104,15 +108,15 @@ def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> Ne
 
 def wrong_reply_port(request: Transit, reply: Leg) -> NetworkFault | None:
     """Detects a UDP server that replies from a different port, so that conntrack does not recognize the reply."""
-    asked, first, last = (
+    requested, first, last = (
         request.translated[1] if request.translated else request.packet.port,
         reply.steps[0],
         reply.steps[-1],
     )
-    if request.packet.protocol != "udp" or first.seen.source_port == asked or first.namespace != request.namespace:
+    if request.packet.protocol != "udp" or first.seen.source_port == requested or first.namespace != request.namespace:
         return None
     port = first.seen.source_port
-    message = f"{first.seen.source} replies from port {port} instead of {asked}, so conntrack does not expect it."
+    message = f"{first.seen.source} replies from port {port} instead of {requested}, so conntrack does not expect it."
     hint = "protocols such as TFTP need a conntrack helper, or a client on the host network"
     return fault_in(last.namespace, FaultCause.FIREWALL, message, "", hint) if request.departure is not None else None
 

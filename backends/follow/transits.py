@@ -116,10 +116,10 @@ def reply_leg(journey: Journey, request: Leg) -> Leg | None:
     # A reply goes back to the address that the request had when it entered the namespace.
     senders = {one.namespace: one.packet for one in request.transits if one.arrival and one.departure}
     transits = [
-        replace(forwarded, translated=(came.source, came.source_port))
+        replace(forwarded, translated=(original_request.source, original_request.source_port))
         if forwarded.translated is None
-        and (came := senders.get(forwarded.namespace))
-        and came.source != forwarded.packet.destination
+        and (original_request := senders.get(forwarded.namespace))
+        and original_request.source != forwarded.packet.destination
         else forwarded
         for forwarded in leg.transits
     ]

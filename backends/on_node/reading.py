@@ -113,8 +113,8 @@ def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
     owners = _owners(pids)
     groups = {}  # type: dict[tuple[Any, ...], dict[str, Any]]
     for table in ("tcp", "tcp6", "udp", "udp6"):
-        for here, there, code, rest in socket_rows(read("/proc/thread-self/net/" + table)):
-            local, remote, columns = parse_endpoint(here), parse_endpoint(there), rest.split()
+        for local_hex, remote_hex, code, rest in socket_rows(read("/proc/thread-self/net/" + table)):
+            local, remote, columns = parse_endpoint(local_hex), parse_endpoint(remote_hex), rest.split()
             state = _STATES.get(int(code, 16), "other")
             if table[:3] == "udp":
                 state = "listening" if not remote[1] else "open"

@@ -36,7 +36,7 @@ def describe(request: "dict[str, Any]") -> "dict[str, Any]":
     index = socket.if_nametoindex(route["interface"]) if route.get("interface") else 0
     next_hop = route.get("gateway") or destination
     next_mac = netlink.neighbours(family, index).get(next_hop)
-    asks = request["arp"] and family == socket.AF_INET and index and next_mac
+    sends_arp = request["arp"] and family == socket.AF_INET and index and next_mac
     return {
         "route": route,
         "back": netlink.route_to(source) if source and interface else None,
@@ -44,7 +44,7 @@ def describe(request: "dict[str, Any]") -> "dict[str, Any]":
         "routes": list(_covering(family, [ipaddress.ip_address(one) for one in (source, destination) if one])),
         "next_mac": next_mac,
         "claims": _arp_replies(route["interface"], netlink.route_to(next_hop).get("source", ""), next_hop)
-        if asks
+        if sends_arp
         else [],
         "ipsec": list(_ipsec_policies(family)),
     }

@@ -289,7 +289,9 @@ def watch(request: "dict[str, Any]") -> "dict[str, Any]":
 def _connecting() -> "set[tuple[str, int, int]]":
     """Returns (remote address, remote port, local port) for each socket that waits for the reply to its SYN."""
     rows = (row for table in ("tcp", "tcp6") for row in socket_rows(read("/proc/thread-self/net/" + table)))
-    return {parse_endpoint(there) + parse_endpoint(here)[1:] for here, there, state, _ in rows if int(state, 16) == 2}
+    return {
+        parse_endpoint(remote) + parse_endpoint(local)[1:] for local, remote, state, _ in rows if int(state, 16) == 2
+    }
 
 
 def _segment(data: bytes, protocol: int, outgoing: bool) -> "tuple[tuple[str, int, int], int, bytes]":

@@ -78,11 +78,11 @@ def _template_problems(owner: Workload, labels: Mapping[str, str], *, on_service
     for key, value in labels.items():
         for call in re.finditer(r"\{\{-?\s*([A-Za-z]\w*)", value):
             if call[1] != "upstreams" and get_close_matches(call[1].lower(), ["upstreams"], 1, 0.8):
-                meant = f"{value[: call.start(1)]}upstreams{value[call.end(1) :]}"
+                corrected = f"{value[: call.start(1)]}upstreams{value[call.end(1) :]}"
                 message = (
                     f"The label {key} of {owner.name} calls the template function {call[1]}, which does not exist."
                 )
-                fix = owner.relabel({key: meant}) if on_service else ""
+                fix = owner.relabel({key: corrected}) if on_service else ""
                 yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message, fix)
         if value.count("{{") > value.count("}}"):
             message = f"The label {key} of {owner.name} opens a template with {{{{, but does not close it."

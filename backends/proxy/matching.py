@@ -54,9 +54,9 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
     message = f"No {noun} of {proxy.name} matches {request.host}{request.path}."
     fault = NetworkFault(FaultCause.NO_ROUTER, message, FaultLocation(target=proxy.name))
     if route := _best((one for one in routes if _is_meant(one, request)), request):
-        ways = listing([f"{'HTTPS' if tls else 'HTTP'} on port {port or 'any'}" for port, tls in route.bindings])
+        served = listing([f"{'HTTPS' if tls else 'HTTP'} on port {port or 'any'}" for port, tls in route.bindings])
         message = (
-            f"The {noun} {route.name} on {route.owner.name} matches, but serves only {ways}; "
+            f"The {noun} {route.name} on {route.owner.name} matches, but serves only {served}; "
             f"this is {'HTTPS' if request.tls else 'HTTP'} on port {request.port} of {proxy.name}."
         )
         fix, is_new = _add_binding(route, request), all(port != request.port for port, _ in route.bindings)

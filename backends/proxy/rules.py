@@ -133,8 +133,8 @@ def is_catch_all(text: str) -> bool:
             return RoutedRequest("", "/x").satisfies(matcher) is False
         return matcher.name == "Host" and "*" not in matcher.arguments[0]
 
-    meant = repaired(text, "v3")
-    return bool(meant) and any(not any(map(limits, one)) for one in parse_rule(meant, "v3").alternatives())
+    corrected = repaired(text, "v3")
+    return bool(corrected) and any(not any(map(limits, one)) for one in parse_rule(corrected, "v3").alternatives())
 
 
 def contradiction(rule: RouterRule) -> tuple[RouterRule, ...]:

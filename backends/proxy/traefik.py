@@ -359,11 +359,11 @@ class TraefikRoutes:
                 hint = "&& requires both to match; use || to match either"
                 problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "impossible rule", message, fix, hint))
             return text, rule
-        meant = repaired(text, syntax or "v3")
+        corrected = repaired(text, syntax or "v3")
         message = f"The rule of the router {name} on {source.owner.name} is not valid: {errors[0]}."
-        fix = _relabel(source, name, "rule", meant)
+        fix = _relabel(source, name, "rule", corrected)
         problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, fix, f"rule: {text}"))
-        return text, parse_rule(meant, syntax or "v3") if meant else None
+        return text, parse_rule(corrected, syntax or "v3") if corrected else None
 
     def _bindings(
         self, source: LabelSource, name: str, options: Mapping[str, str], problems: list[RouteProblem]
@@ -425,8 +425,8 @@ class TraefikRoutes:
         near = get_close_matches(name, self._defined[kind], 1, 0.8)
         if kind == "services" and name not in self._defined[kind] and len(source.services) == 1:
             near = list(source.services)
-        meant = f"{name}@{self._provider(defined[0])}" if defined else "".join(near)
-        value = ",".join(meant if one == text else one for one in named) if meant else ""
+        corrected = f"{name}@{self._provider(defined[0])}" if defined else "".join(near)
+        value = ",".join(corrected if one == text else one for one in named) if corrected else ""
         fix = _relabel(source, router, "service" if kind == "services" else kind, value)
         message = f"The router {router} on {source.owner.name} uses the {kind[:-1]} {text}, which does not exist."
         problems.append(problem(FaultCause.INVALID_LABELS, source.owner, f"unknown {kind[:-1]}", message, fix))

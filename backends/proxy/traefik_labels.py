@@ -140,10 +140,10 @@ def read_labels(owner: Workload, labels: Mapping[str, str]) -> TraefikLabels:
         if name.endswith(".tls"):  # a section, not a boolean: any other value turns it off
             value = "true" if value.lower() in ("", "true") else "false"
         if (name == "enable" or name.endswith(".lbswarm")) and value not in _BOOLEANS:
-            meant = "false" if value.strip("\"' ").lower() in ("no", "off", "false") else "true"
+            corrected = "false" if value.strip("\"' ").lower() in ("no", "off", "false") else "true"
             message = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not true or false."
-            stays_off = (name, meant) == ("enable", "false")
-            fix, value = "" if stays_off else owner.relabel({key: meant}), meant
+            stays_off = (name, corrected) == ("enable", "false")
+            fix, value = "" if stays_off else owner.relabel({key: corrected}), corrected
             parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix))
         if _NUMERIC.fullmatch(name) and value and not re.fullmatch(r"[+-]?([0-9_]+|0[xob][0-9a-f_]+)", value.lower()):
             message = f"Traefik ignores {owner.name}: {key} is {value}, not a whole number."
