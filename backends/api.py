@@ -1,4 +1,5 @@
-"""The ``Protocol`` classes, such as ``Engine`` and ``NodeLink``, through which other code accesses one node.
+"""Defines the interfaces for accessing one Docker node, such as ``Engine`` (the API client) and ``NodeLink`` (the
+connection that the client uses).
 
 This module imports none of their implementations.
 """
@@ -34,9 +35,10 @@ class SharedConnection(Protocol):
 
     @property
     def saturation_reason(self) -> str:
-        """Why this connection is too busy for a stream such as ``docker events``; empty if it is not.
+        """A message that says why this connection has no capacity for a long-lived stream such as ``docker events``;
+        empty if it has.
 
-        It has no leading capital, because it is inserted into a longer message.
+        The message starts in lower case, because it is inserted into a longer one.
         """
 
     @property
@@ -49,7 +51,7 @@ class SharedConnection(Protocol):
     def starved(self, since: float) -> bool:
         """Returns whether API requests are held up because all SSH sessions are busy.
 
-        This includes a request that gave up waiting later than the ``time.monotonic()`` timestamp ``since``.
+        Also returns ``True`` if a request gave up waiting for a session after ``since``, a ``time.monotonic()`` value.
         """
 
 
@@ -66,11 +68,13 @@ class TcpPipe(Protocol):
         """Closes the sending direction only."""
 
     def close(self) -> None:
-        """Drops the connection."""
+        """Closes the connection in both directions."""
 
 
 class StreamUse(enum.StrEnum):
-    """What a stream to a node is used for, which decides its priority on a link that carries only a few."""
+    """The purpose of a stream to a node. It sets the stream's priority when only a few can be open at once, as with SSH
+    sessions.
+    """
 
     SHORT = "short"
     """A short-lived request."""
@@ -81,67 +85,74 @@ class StreamUse(enum.StrEnum):
 
 
 class EngineStream(TcpPipe, Protocol):
-    """A connection to an engine's API, which may carry several requests in turn. Its methods raise ``OSError``.
+    """A keep-alive connection to a Docker engine's HTTP API. Its methods raise ``OSError`` on failure.
 
-    ``close`` never waits, and ends a ``read`` or ``write`` in progress.
+    ``close`` never blocks, and interrupts any ``read`` or ``write`` in progress.
     """
 
     socket: Socket | None = None
-    """The socket, if the stream is nothing more than that. A thread may take it over, to bypass the event loop."""
+    """The underlying socket, or ``None`` if the stream runs over TLS or SSH. A thread may use the socket directly, to
+    bypass the event loop.
+    """
 
     def rest(self) -> None:
-        """Declares that no request is in progress. Until ``reuse``, the link may close the stream to make room."""
+        """Marks the connection as idle. Until ``reuse`` is called, it may be closed to free its SSH session for other
+        work.
+        """
         return None
 
     def reuse(self, use: StreamUse) -> bool:
-        """Claims a resting stream for the next request. Returns ``False`` if it has ended or holds unread data."""
+        """Claims this idle connection for the next request. Returns ``False`` if it is closed or has unread data."""
 
 
 class Capability(enum.Enum):
-    """What a ``NodeLink`` may be able to do, besides reaching the node's engine."""
+    """An optional feature of a connection to a node (``NodeLink``), in addition to Docker API access."""
 
     COMMANDS = "commands"
-    """``run`` and ``shell``."""
+    """Running commands and shells on the host (``NodeLink.run`` and ``NodeLink.shell``)."""
     TCP = "tcp"
-    """``connect``."""
+    """Opening TCP connections from the host (``NodeLink.connect``)."""
 
 
 class NodeLink(Protocol):
-    """A way to one node: to its engine, and if possible to its host.
+    """A connection to one node, such as a local socket, TCP or SSH. It gives access to the node's Docker engine, and
+    may also be able to run commands on the host.
 
-    Implementations subclass it. The defaults describe a link that reaches only the engine.
-    ``tests/contract/test_link_contract.py`` states what every link must do.
+    Implementations subclass this protocol. The default methods provide only Docker API access.
+    ``tests/contract/test_link_contract.py`` tests the behaviour that every implementation must have.
     """
 
     endpoint: str
     """The endpoint URL: ``unix:///…``, ``tcp://host:2376`` or ``ssh://user@host``."""
     shared: SharedConnection | None = None
-    """The connection that all streams to the engine share, if it can carry only a limited number at once."""
+    """The underlying connection, such as SSH, if it limits the number of concurrent streams to the engine."""
     access_status: NodeAccessStatus | None = None
-    """How the node is reached, or why it is not; ``None`` if the link needs no login."""
+    """The login status: which access method worked, or why none did. ``None`` if no login is needed, as with a local
+    socket.
+    """
     is_local: bool = False
     """True if commands run on the machine that dnet-tui runs on."""
     socket_path: str = ""
-    """A unix socket on this machine that leads to the engine, if there is one; set by ``open``."""
+    """The path of a local unix socket that connects to the engine; empty if there is none. Set by ``open``."""
     sudo: bool = False
     """Whether the user allows ``sudo -n`` on the node."""
 
     async def open(self) -> None:
-        """Logs in if necessary, and checks that the engine can be dialled. May be called again after a disconnect.
+        """Logs in if necessary, and checks that the engine accepts connections. May be called again after a disconnect.
 
         Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``.
         """
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
-        """Opens a stream to the engine. Raises ``OSError`` or ``BackendError``.
+        """Opens a stream to the engine's API. Raises ``OSError`` or ``BackendError``.
 
-        It fails at once while the link is down: ``open`` reconnects, and reports the reason.
+        If the connection to the node is down, this fails immediately. Call ``open`` to reconnect or to get the cause.
         """
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
-        """Returns the error that says why the link cannot do something now, or ``None`` if it can.
+        """Returns an error that explains why ``capability`` is currently unavailable, or ``None`` if it is available.
 
-        Check this before ``run``, ``shell`` and ``connect``. ``engine`` is what the node's engine reported, if known.
+        Call this before ``run``, ``shell`` and ``connect``. ``engine`` is the node's ``docker info`` data, if known.
         """
         api = "Docker TCP API" if self.endpoint.startswith("tcp:") else "Docker API"
         return not_local(engine, f"reached through the {api}, not over SSH")
@@ -162,7 +173,7 @@ class NodeLink(Protocol):
         raise Unreachable("Connections cannot be opened from this node; only its Docker API is reachable.")
 
     async def allow(self) -> None:
-        """Forgets earlier refusals and cached settings, so that a retry requested by the user starts afresh."""
+        """Clears remembered login failures and cached settings, so that a retry requested by the user starts afresh."""
         return None
 
     async def close(self) -> None:
@@ -171,7 +182,7 @@ class NodeLink(Protocol):
 
 
 def not_local(engine: EngineInfo | None, why: str) -> Unreachable:
-    """Returns the error for a node whose engine responds, but whose host is out of reach."""
+    """Returns the error for a node whose Docker API is reachable, but on whose host dnet-tui cannot run commands."""
     name = engine.name if engine is not None and engine.name else "This engine's machine"
     return Unreachable(
         f"{name} is not the machine that dnet-tui runs on: {why}.",
@@ -180,31 +191,37 @@ def not_local(engine: EngineInfo | None, why: str) -> Unreachable:
 
 
 class LinkListener(Protocol):
-    """The cluster, as a ``LinkProvider`` and its links see it."""
+    """The interface through which connections to nodes (``NodeLink``) read the cluster's state and report status
+    changes.
+    """
 
     @property
     def snapshot(self) -> Snapshot:
         """The latest cluster state, with each node's current name and address."""
 
     def on_access_change(self) -> None:
-        """Reports that a link's ``access_status`` has changed."""
+        """Called when the ``access_status`` of a connection to a node has changed."""
 
     def feed_retry(self, node_id: str) -> None:
-        """Reports that a lost link is back, so that the node's engine is contacted at once."""
+        """Called when a lost connection to a node is restored, so that the cluster queries the node's engine
+        immediately.
+        """
 
 
 class LinkProvider(Protocol):
-    """Creates one type of link to the swarm's other nodes. Pass it to ``open_swarm``."""
+    """A factory for one type of connection to the swarm's nodes, such as SSH. Pass providers to ``open_swarm``."""
 
     def link(self, node: Node, cluster: LinkListener) -> NodeLink | None:
-        """Returns an unopened link to ``node``, or ``None`` to leave the node to the next provider."""
+        """Returns an unopened connection to ``node``. If this returns ``None``, the next provider is tried."""
 
     def wake(self) -> None:
-        """Retries lost connections immediately, except those that were refused."""
+        """Retries lost connections immediately, except those whose login was refused."""
         return None
 
     async def aclose(self) -> None:
-        """Releases what the links shared. They have all been closed by then."""
+        """Releases shared resources, such as a connection pool. Called after all of this provider's connections are
+        closed.
+        """
         return None
 
 
@@ -258,10 +275,10 @@ class ExecRequest:
     size: tuple[int, int] = (80, 24)
     """Initial terminal size as (columns, rows)."""
     tools: str | None = None
-    """Where to get a program that the container lacks, to run it in the container's network namespace.
+    """Selects where the command's program comes from, for debugging containers that lack it.
 
-    An image name runs the command in a helper container; an empty string uses the program installed on the node. With
-    ``None``, the command runs in the container itself.
+    ``None`` runs the command in the container itself. An image name runs it in a temporary container from that image,
+    and ``""`` uses the program installed on the node. Both of these join the container's network namespace.
     """
 
 
@@ -341,7 +358,7 @@ class Engine(Protocol):
 
     @property
     def link(self) -> NodeLink:
-        """The link through which the engine is reached."""
+        """The connection to the engine's node, such as a local socket or SSH."""
 
     @property
     def api_version(self) -> str:
@@ -356,7 +373,10 @@ class Engine(Protocol):
         """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
-        """Keeps the time from ``since`` (a ``time.monotonic()`` value) until now from counting towards timeouts."""
+        """Extends request timeouts by the time elapsed since ``since``, a ``time.monotonic()`` value.
+
+        This keeps a slow connection from being mistaken for a dead one.
+        """
 
     async def accepts_connections(self) -> bool:
         """Returns whether the engine accepts new connections.
@@ -365,7 +385,7 @@ class Engine(Protocol):
         """
 
     async def connect(self) -> None:
-        """Opens the link and negotiates the API version. Call it again after a disconnect."""
+        """Connects to the engine and negotiates the API version. Call it again after a disconnect."""
 
     async def info(self) -> EngineInfo:
         """Fetches ``GET /info`` and ``GET /version`` and combines the results."""
@@ -374,7 +394,7 @@ class Engine(Protocol):
         """Fetches ``GET /swarm``; raises ``NotManager`` or ``NoQuorum``."""
 
     async def list(self, kind: Kind, filters: Filters | None = None) -> Sequence[Value]:
-        """Lists all objects of a kind. Services include their task counts, and stopped containers are included."""
+        """Lists all objects of one type. Services include their task counts, and stopped containers are included."""
 
     async def inspect(self, key: Key) -> Json:
         """Fetches an object's full JSON, like ``docker inspect``.
@@ -433,7 +453,7 @@ class Engine(Protocol):
     async def attach(self, container_id: str, *, kill: bool = True) -> EngineSession:
         """Attaches to a newly created container and starts it.
 
-        Closing the returned session removes the container. Without ``kill``, it only ends the container's input.
+        Closing the returned session removes the container. With ``kill=False``, it only closes the container's stdin.
         """
 
     async def path_stat(self, container_id: str, path: str) -> PathStat | None:
@@ -455,7 +475,7 @@ class Engine(Protocol):
         """
 
     async def aclose(self) -> None:
-        """Closes all streams and the link. Never hangs."""
+        """Closes all streams and the connection to the node. Never hangs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -477,7 +497,9 @@ class Interest:
     kept longer, and they take priority when there are too many containers to sample them all.
     """
     alarm_load: bool = False
-    """Whether alarms need resource usage although none is on screen. It is then sampled at a slow rate."""
+    """Whether alarm rules need CPU, memory and other usage metrics. If only they do, the metrics are sampled less
+    often.
+    """
     all_load: bool = False
     """Whether to sample the resource usage of every container regardless of cost; used by scripts."""
     traffic: bool = False
@@ -486,7 +508,7 @@ class Interest:
     """ID of the container whose processes are on screen."""
 
     def merged(self, other: Interest) -> Interest:
-        """Returns the data that two panes need together."""
+        """Returns an ``Interest`` that requests all the data of both this one and ``other``."""
         return Interest(
             kinds=self.kinds | other.kinds,
             services=self.services | other.services,

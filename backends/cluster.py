@@ -45,13 +45,13 @@ if TYPE_CHECKING:
     from backends.traffic.connections import ConnectionTable
     from backends.watcher.watchers import Watchers
 
-#: The object kinds to load until the screen asks for others.
+#: The object types to load until the UI requests others.
 FIRST_INTEREST = Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}))
 _PER_NODE = frozenset({Kind.VOLUME, Kind.IMAGE})
 
 
 class EngineCluster:
-    """Implements ``backends.api.Cluster``, starting with a single Docker engine.
+    """Implements the ``Cluster`` protocol, starting with a single Docker engine.
 
     Engines of other nodes can be added by node ID. The data of all engines is combined in one snapshot. Requests about
     a container go to the engine that runs it.
@@ -139,7 +139,7 @@ class EngineCluster:
         return self._watchers
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
-        """See ``Nodes.shell``. Only subclasses have such access; the default raises ``Unreachable``."""
+        """Opens a shell on a node's host. This base class has no host access and always raises ``Unreachable``."""
         raise Unreachable("There is no shell access to this node, only its Docker API.")
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
@@ -209,10 +209,14 @@ class EngineCluster:
         feed.start()
 
     def _make_primary(self, engine: Engine, info: EngineInfo) -> Feed | None:
-        """Reads and changes the swarm through another manager from now on. The previous one becomes an ordinary node.
+        """Fails over to another manager: ``engine`` becomes the primary engine, through which the swarm is read and
+        changed.
 
-        The two engines only swap roles, so whoever holds one still talks to the same machine. Returns the manager's
-        previous feed if that has a different engine; the caller must close it.
+        The old primary engine is then monitored like any other node. No ``Engine`` object is repointed, so code that
+        holds one still talks to the same machine.
+
+        If the new manager was being monitored through a different ``Engine`` object, returns the ``Feed`` that
+        monitored it. The caller must close that ``Feed``.
         """
         old_id, new_id, now = self.snapshot.node_id, info.swarm.node_id, self._clock.time()
         old, replaced = self._primary, self._others.pop(new_id, None)
@@ -225,7 +229,7 @@ class EngineCluster:
         self._primary.watch(self._interest)
         self._primary.start()
         mark = Event.marker(EventSource.STREAM, now, new_id, snapshot.failover, type="stream", action="failover")
-        # If this manager's clock is behind, its listings must not count as older than those of the previous one.
+        # If this manager's clock is behind, its responses must not count as older than the old manager's.
         self._store.apply([ClockChanged((info.system_time or now) - 1.0, new_id)])
         keys = frozenset({Key(Kind.NODE, old_id), Key(Kind.NODE, new_id), info.key})
         self._store.notify(Changes(keys, frozenset({Kind.NODE, Kind.ENGINE}), True, self._store.events.add([mark])))
@@ -236,12 +240,13 @@ class EngineCluster:
         feed = self._others.pop(node_id, None)
         if feed is None:
             return
-        await feed.aclose()  # it delivers its last events, so the node can be forgotten only afterwards
+        await feed.aclose()  # closing delivers the node's last events, so remove its data only afterwards
         if node_id == self.snapshot.node_id:
             return
         added_again = self._others.get(node_id)
         self._store.apply([NodeLeft(node_id)])
-        if added_again is not None and not self._closed:  # what it has reported meanwhile was erased too
+        # If the node was added again while we waited, its new data has just been erased too, so reload it.
+        if added_again is not None and not self._closed:
             added_again.abandon()
             self._follow(node_id, added_again.engine)
 
@@ -250,16 +255,19 @@ class EngineCluster:
             feed.retry()
 
     def feed_retry(self, node_id: str) -> None:
-        """Retries the connection to one node's Docker engine now.
+        """Retries the connection to another node's Docker engine now.
 
-        For the primary engine, use ``retry`` instead.
+        For the engine that the user connected to, use ``retry`` instead.
         """
         feed = self._others.get(node_id)
         if feed is not None:
             feed.retry()
 
     def reconnect(self, node_id: str) -> None:
-        """Like ``feed_retry``, but requests to the node wait for the result."""
+        """Retries a lost connection to a node's engine now, and marks the node as connecting.
+
+        Requests to the node then wait for the attempt instead of failing immediately.
+        """
         if (feed := self._others.get(node_id)) is not None:
             feed.reconnect()
 
@@ -308,7 +316,7 @@ class EngineCluster:
         try:
             return await engine.exec(id, request)
         except (TimedOut, Disconnected) as error:
-            # The engine client knows only the path of its request.
+            # The error names an API path. Replace that with the container's name, which the API client does not know.
             message = re.sub(r"(GET|POST) /\S*[^\s.]", lambda _: f"docker exec in {self._describe(key)}", str(error))
             raise type(error)(message, hint=error.hint, original=error.original) from error
 
@@ -324,7 +332,7 @@ class EngineCluster:
     async def engine_at(self, node_id: str) -> Engine:
         """Returns a node's engine, connecting if necessary. Raises ``Unreachable`` or ``WrongEngine``.
 
-        An empty ``node_id`` means the primary engine.
+        An empty ``node_id`` means the engine that the user connected to.
         """
         await self._ensure_connected(node_id)
         return self._engine_on(node_id)
@@ -383,7 +391,7 @@ class EngineCluster:
         if feed is None:
             name = self.snapshot.node_name(node_id)
             raise Unreachable(
-                f"It is on {name}, whose engine is not connected.",
+                f"This object is on {name}, whose engine is not connected.",
                 hint=f"Run dnet-tui on {name}, or connect to its engine.",
             )
         self.raise_if_wrong_engine(node_id)

@@ -1,6 +1,6 @@
-"""The protocols through which the UI and the commands for scripts access a whole cluster.
+"""Defines the interfaces through which the UI and the non-interactive CLI commands access a whole cluster.
 
-The protocols for a single engine or link are in ``backends.api``.
+The interfaces for a single node are in ``backends.api``.
 """
 
 from __future__ import annotations
@@ -59,7 +59,9 @@ class Nodes(Protocol):
 
     @property
     def swarm_link(self) -> SwarmLink:
-        """Reaches the nodes that SSH does not."""
+        """The controller for the relay service, a temporary swarm service through which dnet-tui reaches nodes without
+        SSH.
+        """
 
     def connect_all(self) -> None:
         """Starts connecting to every node, including those that join later."""
@@ -74,14 +76,16 @@ class Nodes(Protocol):
         """
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
-        """Returns the status of the link to a node, including the reason if it failed.
+        """Returns the status of the connection to a node, including the reason if it failed.
 
         Returns ``None`` if the node has not been contacted yet. Also returns ``None`` for the node that dnet-tui
         connected to at startup.
         """
 
     def link(self, node_id: str) -> NodeLink | None:
-        """Returns the link to a node without opening it; ``None`` if the node has not been contacted yet."""
+        """Returns the connection object for a node, without opening it; ``None`` if the node has not been contacted
+        yet.
+        """
 
     async def try_again(self, node_id: str) -> None:
         """Allows new connection attempts to a node, even if its login was rejected before.
@@ -106,40 +110,53 @@ class Nodes(Protocol):
 
 
 class Logins(LinkProvider, Protocol):
-    """The last ``LinkProvider``. It offers a link to any host, by logging in with the user's settings and answers."""
+    """A ``LinkProvider`` that can connect to any host by logging in, as with SSH. It is tried after all other
+    providers.
+
+    It uses the user's SSH settings, and prompts the user for input such as a passphrase.
+    """
 
     sudo: bool
-    """Whether ``sudo -n`` may be used on hosts whose own settings do not say."""
+    """Whether ``sudo -n`` may be used by default. Per-host settings override this."""
     on_change: Callable[[], None]
-    """Called when ``waiting`` changes, or the status of a link from ``host_link``."""
+    """Called when the pending login prompts change, or when the status of a connection made by ``host_link`` changes.
+    """
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """See ``Nodes.waiting``."""
+        """The unanswered login prompts, each with the number of connections that are waiting for the answer."""
 
     def link(self, node: Node, cluster: LinkListener) -> NodeLink:
-        """Returns an unopened link to ``node``."""
+        """Returns an unopened connection to ``node``."""
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
-        """See ``Nodes.map``."""
+        """Replaces the user's per-node SSH settings, effective from the next connection attempt."""
 
     async def test(self, node: Node, mapping: NodeMapping) -> NodeAccessStatus:
-        """See ``Nodes.test``. The login is attempted even if it was rejected earlier."""
+        """Tries to log in to ``node`` with the SSH settings in ``mapping``, even if an earlier login was rejected."""
 
     def quiet_link(self, node: Node, cluster: LinkListener) -> NodeLink:
-        """Like ``link``, but the login fails where it would have to prompt."""
+        """Returns an unopened connection to ``node`` whose login fails instead of prompting the user, as with SSH's
+        ``BatchMode``.
+        """
 
     def set_primary(self, link: NodeLink) -> None:
-        """Reports that ``link`` now leads to the primary engine. Its host becomes the jump host of new connections."""
+        """Called after a failover with the connection to the new manager, which becomes the SSH jump host for new
+        connections.
+        """
 
     def host_link(self, text: str) -> NodeLink:
-        """Returns an unopened link to a host outside the swarm. See ``HostConnector.target``."""
+        """Returns an unopened connection to a host outside the swarm. ``text`` is ``[user@]host[:port]`` or an
+        ssh_config ``Host``.
+        """
 
     def remember(self, hostname: str, text: str) -> None:
-        """Uses the destination ``text`` for the node ``hostname``, unless that node has settings of its own."""
+        """Saves ``text``, such as ``user@host``, as the SSH destination of the node ``hostname``. The user's own
+        settings for that node take precedence.
+        """
 
     def known_hosts(self) -> tuple[str, ...]:
-        """See ``HostConnector.known_hosts``."""
+        """Returns the hosts in ssh_config, for use as suggestions."""
 
 
 class Cluster(Protocol):
@@ -156,7 +173,7 @@ class Cluster(Protocol):
     def engine(self) -> Engine:
         """The engine that dnet-tui was started on, such as the one given with ``-H``.
 
-        Commands that change the swarm are sent to this engine. After a failover, it is another manager's.
+        Commands that change the swarm are sent to this engine. After a failover, this is the new manager's engine.
         """
 
     @property
@@ -250,7 +267,7 @@ class RouteSource(Protocol):
 
     @property
     def cached(self) -> KnownRoutes:
-        """Routes from the last query."""
+        """The nodes' IP routes as of the last ``fetch``."""
 
     async def fetch(self, *, force: bool = False) -> KnownRoutes:
         """Returns the nodes' IP routes, fetching them again if the cache is older than a minute or ``force`` is set.

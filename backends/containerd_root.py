@@ -14,8 +14,8 @@ DEFAULT_ROOT = "/var/lib/containerd"
 _DEFAULT_CONFIG = "/etc/containerd/config.toml"
 #: Timeout per command, in seconds.
 _TIMEOUT = 10.0
-#: Prints the command line of the system containerd; those of k3s and nested engines are not children of PID 1. If
-#: processes are hidden, the socket shows that containerd is running.
+#: Prints the command line of the system's containerd. Only children of PID 1 match, which excludes the containerd of
+#: k3s or of a nested engine. If /proc hides other users' processes, prints just "containerd" if its socket exists.
 _COMMAND_LINE = (
     'for stat in $(grep -ls "^[0-9]* (containerd) . 1 " /proc/[0-9]*/stat); do exec cat "${stat%stat}cmdline"; done; '
     "if [ -S /run/containerd/containerd.sock ]; then echo containerd; fi"
@@ -39,7 +39,7 @@ async def containerd_root(nodes: Nodes | None, node_id: str, engine: EngineInfo 
             if root := _option(args, "root"):
                 return root
             config = await _output(nodes, node_id, "cat", "--", _option(args, "config", "c") or _DEFAULT_CONFIG)
-            # Keys below the first table belong to plugins.
+            # Search only before the first TOML table, since plugins have "root" keys too.
             if match := _ROOT.search(re.split(r"(?m)^\s*\[", config)[0]):
                 return match[2]
     return DEFAULT_ROOT

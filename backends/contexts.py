@@ -24,7 +24,7 @@ DEFAULT_SOCKET = "/var/run/docker.sock"
 #: Context that the docker CLI derives from the environment; it is not in the store.
 DEFAULT_CONTEXT = "default"
 _SCHEMES = ("unix", "tcp", "ssh")
-#: Ports that may have been added to an address that had none.
+#: The default ports that this module fills in when an address has no port.
 _DEFAULT_PORTS = (2375, 2376, 80, 443)
 
 
@@ -38,7 +38,10 @@ class TlsMaterial(NamedTuple):
 
 
 def engine_label(context: str, url: str) -> str:
-    """Returns an engine's name for use in saved files: its docker context, or a custom ``--host`` address."""
+    """Returns the name that identifies an engine in dnet-tui's saved files.
+
+    This is the name of its docker context. If the default context is used with a non-default address, it is the URL.
+    """
     usual = context != DEFAULT_CONTEXT or url in ("", f"unix://{DEFAULT_SOCKET}")
     return context if usual else url
 
@@ -54,7 +57,7 @@ class EndpointSpec(NamedTuple):
     context: str = DEFAULT_CONTEXT
     """Name of the docker context; ``default`` if none was used."""
     tls: TlsMaterial | None = None
-    """Set for an encrypted connection."""
+    """The TLS certificates and options; ``None`` if TLS is not used."""
     origin: str = "the default socket"
     """Where the address came from: ``--host``, ``context prod``, ``DOCKER_HOST``, ``the default socket``."""
 
@@ -92,7 +95,7 @@ def _normalize(url: str) -> tuple[str, str, int, str]:
     """Normalises an address to scheme, host, port and path."""
     parts = urlsplit(url)
     port = parts.port or (22 if parts.scheme == "ssh" else 0)
-    # /var/run is a link to /run on most machines.
+    # /var/run is a symlink to /run on most machines.
     path = os.path.realpath(parts.path) if parts.scheme == "unix" else os.path.normpath(parts.path or "/")
     return parts.scheme, parts.hostname or "", port, path
 
@@ -269,7 +272,8 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     skip = docker_config.fields(endpoint).get("skiptlsverify") is True
     folder = store / "tls" / digest / "docker"
     tls = _material(folder, skip_verify=skip) if skip or _may_exist(folder) else None
-    url = parse_host(address, origin, port=443 if tls is not None else 80)  # contexts do not add Docker's port
+    # In a context, the default port is that of HTTP or HTTPS, not 2375 or 2376.
+    url = parse_host(address, origin, port=443 if tls is not None else 80)
     return EndpointSpec(url, name, tls if url.startswith("tcp://") else None, origin)
 
 

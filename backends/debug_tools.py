@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from backends.cluster_api import Cluster
 
 #: Script that root runs on the node in a private mount namespace. Copies of the container's resolv.conf and hosts make
-#: names resolve as they do in the container; all other files are the node's. The container controls these two, so only
-#: regular files are copied, within size and time limits, and no symlinks, which would resolve against the node's root.
+#: names resolve as they do in the container; all other files are the node's. The container's files are untrusted, so
+#: only regular files are copied, within size and time limits. A symlink would resolve against the node's root.
 _COPY_NAME_FILES = (
     "etc=/proc/$0/root/etc; mount -t tmpfs none /tmp && ( cd /; for file in resolv.conf hosts; do from=$etc/$file; "
     'if [ -L "$etc" ] || [ -L "$from" ] || [ ! -f "$from" ]; then '
@@ -46,8 +46,9 @@ async def start(
 ) -> ExecSession:
     """Runs a command in the network namespace of a container, task or node.
 
-    ``shell`` runs a command on a node, like ``Nodes.shell``, and reaches the local one even if SSH is off.
-    Raises ``NeedsHelper`` if this takes a privileged container that the user has not allowed yet.
+    ``shell`` is a function that runs a command on a node. Unlike ``cluster.nodes.shell``, it must work for the local
+    node even if SSH is turned off. Raises ``NeedsHelper`` if the command needs a privileged container that the user has
+    not allowed yet.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:

@@ -54,14 +54,15 @@ class DiskUse:
     node: str
     """Host name."""
     problem: str = ""
-    """Why the usage is unknown, as a sentence fragment; otherwise empty."""
+    """A short reason why the node's disk usage is unknown; empty if it is known."""
     images: int = 0
     containers: int = 0
     volumes: int = 0
     cache: int = 0
     freed: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    """(count, bytes) that a clean-up removes, keyed by ``image``, ``container`` and ``cache``. The ``volume`` entry
-    counts unused volumes, which are never removed.
+    """Maps ``image``, ``container`` and ``cache`` to the (count, bytes) that a clean-up of the node would remove.
+
+    The ``volume`` entry counts unused volumes, although a clean-up never removes them.
     """
     largest: tuple[DiskItem, ...] = ()
     disk: tuple[int, int] | None = None
@@ -178,7 +179,7 @@ def _cache(items: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
     until, by_id = clean_up.cache_until, {item.get("ID"): item for item in items}
     recent = [item for item in items if until is not None and (rfc3339.parse(item.get("LastUsedAt")) or 0) > until]
     kept = {item.get("ID") for item in recent}
-    while recent:  # a record keeps its parents alive
+    while recent:  # the parents of a kept cache record are kept too
         item = recent.pop()
         # Some engines write the key with a space.
         for id in (item.get("Parent"), *(item.get("Parents") or item.get(" Parents") or ())):
@@ -196,7 +197,7 @@ async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:
     snapshot, gate = cluster.snapshot, asyncio.Semaphore(AT_ONCE)
 
     async def query_node(node_id: str, node: Node | None) -> DiskUse:
-        # Nodes that have not been needed yet are connected now.
+        # Do not skip a node merely because it has not been contacted yet: engine_at connects to it.
         tried = node is not None and (node.state == "down" or node_id in snapshot.links)
         why = skip_reason(node, snapshot) if node is not None and tried else ""
         if why:

@@ -33,7 +33,7 @@ class DockerConfig:
     context: str = ""
     """The ``currentContext`` setting."""
     headers: Mapping[str, str] = field(default_factory=dict)
-    """``HttpHeaders``, or their replacement from ``DOCKER_CUSTOM_HEADERS``; sent with each request."""
+    """Extra HTTP headers for every Engine API request: ``DOCKER_CUSTOM_HEADERS`` if set, otherwise ``HttpHeaders``."""
     auths: Mapping[str, Mapping[str, str]] = field(default_factory=dict, repr=False)
     """Credentials by registry, with the keys ``username``, ``password`` and ``identitytoken``, or the key ``damaged``
     if they are unreadable.
@@ -92,7 +92,9 @@ class _ConfigReader:
         self._where, self._values, self._problems = where, values, problems
 
     def get(self, name: str, kind: type[_T]) -> _T:
-        """Returns a setting of the type ``kind``, or else that type's empty value."""
+        """Returns the setting ``name``. If it is missing or not of type ``kind``, returns an empty value such as
+        ``""``.
+        """
         value = self._values.get(name.lower(), kind())
         if isinstance(value, kind):
             return value

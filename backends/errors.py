@@ -170,6 +170,6 @@ def last_address(error: BaseException) -> BaseException:
     if isinstance(error, OSError) and error.errno is None:
         numbers = re.findall(r"\[Errno (\d+)\] ([^,(]*)", str(error))
         if numbers:
-            # OSError chooses the subclass by the number.
+            # OSError() picks the subclass that matches the errno.
             return OSError(int(numbers[-1][0]), numbers[-1][1].strip())
     return error

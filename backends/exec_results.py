@@ -13,7 +13,7 @@ from backends.engine.exec import NoShell
 from backends.errors import ApiError, BackendError
 from backends.model import Key
 
-#: Commands that run at once.
+#: Maximum number of commands that run concurrently.
 AT_ONCE = 16
 #: Bytes kept per stream and replica.
 MAX_OUTPUT = 1024 * 1024

@@ -67,8 +67,8 @@ def cache() -> str:
 def make_private(path: str) -> bool:
     """Creates a directory if needed, and returns whether this user owns it and no one else can write to it.
 
-    Returns ``False`` without creating it if its nearest existing parent belongs to another user, as ``HOME`` may under
-    sudo.
+    If the nearest existing parent belongs to another user, returns ``False`` and creates nothing. This can happen under
+    sudo, when ``HOME`` still points to the invoking user's home.
     """
     ancestor = os.path.dirname(path)
     try:

@@ -35,7 +35,7 @@ from backends.state.wording import listing
 _GATEWAY = "docker_gwbridge"
 #: Docker's embedded DNS server in each container.
 _DNS = "127.0.0.11"
-#: Prints a process's IPv4 and IPv6 TCP socket tables; the latter is absent without IPv6.
+#: Prints a process's IPv4 and IPv6 TCP socket tables. The tcp6 file is missing if IPv6 is disabled.
 _TABLES = "cat /proc/{0}/net/tcp /proc/{0}/net/tcp6 2>/dev/null"
 #: Limits in bytes and seconds for commands in the container, whose programs are untrusted.
 _MAX_OUTPUT, _COMMAND_TIMEOUT = 4 << 20, 10.0
@@ -87,9 +87,9 @@ class RelayPipe:
 
 @dataclass(frozen=True, slots=True)
 class ForwardRoute:
-    """How a port forward reaches a container: directly at ``address``, or through a relay such as socat.
+    """How a port forward reaches a container: directly at ``address``, or through a program such as ``socat``.
 
-    ``command`` starts the relay in the container, or on its node if ``on_node`` is set.
+    ``command`` starts that program in the container, or on the container's node if ``on_node`` is set.
     """
 
     description: str
@@ -108,7 +108,8 @@ class Dialer:
         self._cluster, self.container, self._port = cluster, container, port
         self.route: ForwardRoute | None = None
         self._attachment: tuple[str, Json] | None = None
-        """(``"CONTAINER_ID PID"``, network settings) when ``route`` was found. If either changes, ``route`` is reset.
+        """The container's ID, PID and network settings, as last inspected. If they change, the cached ``route`` is
+        discarded.
         """
 
     @property
@@ -117,7 +118,8 @@ class Dialer:
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the container's port can be forwarded, and returns how, such as ``directly from its node``.
+        """Checks that the container's port can be forwarded, and describes the method, such as ``directly from its
+        node``.
 
         Does not connect to the port, because some servers accept only one client.
         """
@@ -126,7 +128,7 @@ class Dialer:
         if open_ports is not None and self._port not in open_ports and local in open_ports:
             raise PortsSwapped(
                 f"Nothing in the container listens on TCP port {self._port}, but something listens on port {local}.",
-                hint=f"Give the container's port before the local port. Try: --port {local} --local {self._port}",
+                hint=f"The two ports may be swapped. Try: --port {local} --local {self._port}",
             )
         bound = ("0.0.0.0",) if open_ports is None else open_ports.get(self._port, ())
         addresses = await self._addresses(inspected)
@@ -145,7 +147,7 @@ class Dialer:
         if self.route is not None:
             with contextlib.suppress(BackendError):
                 return await self._connect_via(self.route)
-            self.route = None  # it may listen elsewhere now
+            self.route = None  # the server may listen on another address now
         for address in await self._addresses(inspected):
             route = ForwardRoute(_BY_NODE, address)
             with contextlib.suppress(BackendError):
@@ -288,11 +290,11 @@ class Forward:
     users: frozenset[int] | None = None
     """IDs of the users who may connect; ``None`` if unrestricted."""
     loopback: bool = True
-    """False if other machines may be able to connect."""
+    """True if the local port is bound only to loopback addresses, so other machines cannot connect."""
     refused: int = 0
     """Number of connections refused because they came from an unauthorized user."""
     last_refused: bool = False
-    """True if ``problem`` reports a connection from an unauthorized user."""
+    """True if the most recent connection was refused because it came from an unauthorized user."""
     active: int = 0
     """Number of open connections."""
     total: int = 0
@@ -357,7 +359,8 @@ class Forwards:
         if that one is taken. On a loopback address only the current user may connect, unless ``all_users`` is set.
         Raises ``BackendError`` if the container's port is not open or the local port is in use.
         """
-        # If dnet-tui runs in a container, only ``docker run -p`` can expose the port, and that never reaches loopback.
+        # If dnet-tui runs in a container with its own network, the port must be published with ``docker run -p``.
+        # Published ports do not reach a listener on the container's loopback address.
         if address not in ("0.0.0.0", "::") and (lacking := own_container.hint(own_container.HostResource.NETWORK)):
             raise Unreachable(lacking)
         container = await container_at(self._cluster, key)
@@ -426,7 +429,7 @@ class Forwards:
         return False
 
     async def _serve(self, id: int, dialer: Dialer, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        # Checked first: once the client has closed its socket, the kernel no longer knows whose it was.
+        # Checked first: once the client has closed its socket, the kernel no longer reports its owner.
         if id not in self.open or not self._is_allowed(self.open[id], writer):
             writer.transport.abort()
             return
@@ -457,7 +460,7 @@ class Forwards:
 
 
 def _reset(writer: asyncio.StreamWriter) -> None:
-    """Ends a connection with a TCP reset, so that the client does not take what it has received for all of the data."""
+    """Aborts a connection with a TCP reset, so that the client can tell that the data it received is incomplete."""
     with contextlib.suppress(OSError):
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     writer.transport.abort()

@@ -33,8 +33,8 @@ _CONNECT_TIMEOUT = 3.0
 
 async def _start(command: str, *, stdin: int, stderr: int) -> subprocess.Process:
     args = own_container.host_command(command) if own_container.inside() else ["sh", "-c", command]
-    # Node helper programs fall back to our Python if this machine has none. In a container, its path is not valid
-    # on the host.
+    # dnet-tui's node scripts fall back to our own interpreter if this machine has no Python. If we run in a container,
+    # the host cannot use that interpreter.
     environ = {**os.environ, "DNET_TUI_PYTHON": "" if own_container.inside() else sys.executable}
     try:
         return await asyncio.create_subprocess_exec(
@@ -164,11 +164,11 @@ def _login(command: str) -> tuple[str, list[str]]:
     """
     if own_container.inside():
         find = 'SHELL=$(getent passwd "$(id -u)" | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/sh; export SHELL'
-        find += "; locale -a 2>/dev/null | grep -qi '^c.utf' || unset LANG"  # the image's is C.UTF-8
+        find += "; locale -a 2>/dev/null | grep -qi '^c.utf' || unset LANG"  # our image sets LANG=C.UTF-8
         args = own_container.host_command(f'{find}; exec "$SHELL" {shlex.join(["-c", command]) if command else "-l"}')
         return args[0], args
     shell = login_shell()
-    # A dash before its name marks a login shell (login(1)).
+    # A leading dash in argv[0] marks a login shell (login(1)).
     name = f"-{os.path.basename(shell)}"
     return shell, [name, "-c", command] if command else [name]
 
@@ -226,7 +226,7 @@ class LocalShell:
                 fcntl.ioctl(self._master, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 
     async def wait(self) -> int:
-        """Waits for the exit code, which is 128 plus the signal number if a signal killed it."""
+        """Waits for the shell to exit. Returns its exit code, or 128 plus the number of the signal that killed it."""
         code = await self._process.wait()
         return code if code >= 0 else 128 - code
 

@@ -1,4 +1,4 @@
-"""Provides the SSH links to a swarm's nodes, and to machines that are about to join. They share one connection pool.
+"""Provides the SSH connections to a swarm's nodes, and to machines that are about to join. They share one pool.
 
 ``backends.ssh`` is imported on first use, since many sessions never need it.
 """
@@ -35,9 +35,9 @@ _MAX_OPEN_FILES = 65_536
 
 
 class Machines:
-    """Implements ``Logins`` with SSH.
+    """Creates SSH connections to nodes and other hosts. Implements the ``Logins`` protocol.
 
-    If a host cannot be reached directly, the host of the primary engine is used as a jump host.
+    If a host cannot be reached directly, the host that the user connected to is used as a jump host.
     """
 
     def __init__(
@@ -75,7 +75,9 @@ class Machines:
         return self._pool.answers.waiting if self._pool is not None else ()
 
     def primary_link(self, spec: EndpointSpec) -> NodeLink:
-        """Creates the link to the endpoint that dnet-tui connects to at startup, whatever its scheme."""
+        """Returns an unopened connection to the Docker endpoint that dnet-tui starts with, over a unix socket, TCP or
+        SSH.
+        """
         if spec.scheme != "ssh":
             return transport_for(spec)
         from backends.transport.ssh import link_of
@@ -178,7 +180,11 @@ class Machines:
         )
 
     def _jump_host(self) -> SshTarget | None:
-        """Returns the SSH target of the primary engine; ``None`` if it has not been reached over SSH."""
+        """Returns the SSH destination to use as a jump host: the host of the engine through which dnet-tui reads the
+        swarm.
+
+        Returns ``None`` if that engine has not been reached over SSH.
+        """
         status = self._primary.access_status if self._primary is not None else None
         return status.link.target if status is not None and status.link is not None and status.access_method else None
 

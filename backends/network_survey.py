@@ -33,7 +33,7 @@ class Survey:
     """The networks and containers just fetched from the nodes, along with which nodes responded."""
 
     snapshot: Snapshot
-    """Snapshot with the networks and containers of the queried nodes, and the current services and tasks."""
+    """The cluster state, updated with the networks, containers, services and tasks that were just fetched."""
     responded: frozenset[str] = frozenset()
     """IDs of the nodes that responded; an engine outside a swarm has an empty ID."""
     missing: tuple[tuple[str, str], ...] = ()

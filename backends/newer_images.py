@@ -32,7 +32,7 @@ class ImageComparison:
     """Image reference, including the tag."""
     newer: bool = False
     problem: str = ""
-    """Why the comparison was not possible, as a sentence fragment."""
+    """A short reason why the image could not be compared with the registry; empty if it was compared."""
 
 
 async def compare(cluster: Cluster, objects: Collection[Service | Container | Image]) -> tuple[ImageComparison, ...]:
@@ -90,7 +90,7 @@ def _may_query_registry(details: Json, image: Image, name: str) -> bool:
         return True
     if registry_of(name) != "docker.io":
         return True
-    # Only a pull leaves an index whose other platforms are missing.
+    # If some platforms of a multi-platform image are missing locally, the image must have been pulled, not built.
     partial = any(nested(manifest, "Available") is False for manifest in nested(details, "Manifests") or ())
     return partial and not pulls and set(map(repository, image.tags)) <= {repository(name)}
 

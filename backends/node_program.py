@@ -1,13 +1,14 @@
-"""Starts dnet-tui's program (``backends.on_node``) on a node, and talks to it. Nothing is installed there.
+"""Runs dnet-tui's Python scripts (``backends.on_node``) on a node, and exchanges messages with them.
 
-A process runs one ``Part`` of the program, and is sent only that part's modules. All parts use the same protocol, with
-one JSON object per line:
+Nothing is installed on the node: each script (``Part``) is sent to a Python interpreter's stdin, with only the modules
+that it needs. All scripts use the same protocol, with one JSON object per line:
 
-- The first message is ``{"hello": ...}`` (``Hello``).
-- A request names its operation in ``do``. If it has an ``id``, the response has the same ``id``, and ``problem`` if the
-  request failed. A response may come in several messages; all but the last have ``more``.
-- The request ``watch`` has no ``id``. It is followed by periodic reports (``WatcherMessage``).
-- The program exits at the end of its input, or after a minute or two without input.
+- The script's first message is ``{"hello": ...}`` (``Hello``).
+- A request names its operation in the field ``do``. If it has an ``id``, the response has the same ``id``. If the
+  request failed, the response has a ``problem`` field.
+- A response may consist of several messages. All but the last have the field ``more``.
+- The request ``watch`` has no ``id``. It makes the script send periodic metrics reports (``WatcherMessage``).
+- The script exits when its stdin is closed, or after a minute or two without input.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ _START_TIMEOUT = 12.0
 
 #: Command that the node's shell runs; everything else arrives on standard input.
 SHELL_LINE = 'read -r line; eval "$line"'
-#: Candidate interpreters; the last is our own, for the local machine.
+#: Python interpreters to try, in order. The last is dnet-tui's own, which is available only on the local machine.
 PYTHONS = 'python3 /usr/bin/python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"'
 #: Shell code that gives up unless the user is root or ``$sudo`` works.
 _REQUIRE_ROOT = (
@@ -69,16 +70,18 @@ main()
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """A part of the program that runs as a process of its own."""
+    """A script that dnet-tui runs on a node, such as the metrics collector or the network probe."""
 
     name: str
     modules: str
-    """Its modules in ``backends.on_node``. The last one has the function ``main``."""
+    """The script's modules in ``backends.on_node``, separated by spaces. The last one defines ``main``."""
     imports: str
-    """Standard modules that an interpreter must have: Python may be too old, or lack its standard library."""
+    """Standard library modules that the script needs. A Python interpreter on the node that cannot import them is
+    skipped.
+    """
     root: Literal["never", "optional", "required"]
     awk: str = ""
-    """File that runs instead on a node without Python."""
+    """The file name of an awk script to run instead if the node has no Python; empty if there is none."""
 
     @property
     def title(self) -> str:
@@ -86,17 +89,20 @@ class Part:
         return f"dnet-tui {self.name}"
 
     def command(self) -> str:
-        """Returns the command that starts this part. It must be sent ``source`` first.
+        """Returns the shell command that launches this script on a node. The result of ``source()`` must then be
+        written to the command's stdin.
 
-        The syntax must suit any login shell. ``cd /`` is for safety: with ``.`` in ``PATH``, a program that another
-        user left in the working directory could run.
+        The syntax must work in any login shell. ``cd /`` is for safety: if ``PATH`` contains ``.``, a program that
+        another user left in the working directory could run.
         """
         return f"cd /; exec sh -c '{SHELL_LINE}' '{self.title}'"
 
     def source(self, *, sudo: bool = False) -> bytes:
-        """Returns a line of shell code that finds an interpreter, followed by one line for each interpreter.
+        """Returns the bytes to write to the stdin of ``command()`` in order to start the script.
 
-        ``sudo`` allows ``sudo -n`` if this part can use root and the user is not root.
+        The first line is shell code that finds an interpreter. The second is the compressed Python script, and the
+        third is the awk fallback, if any. If ``sudo`` is set and the script can use root privileges, it runs under
+        ``sudo -n`` for a non-root user.
         """
         shell = "sudo=; "
         if sudo and self.root != "never":
@@ -110,7 +116,7 @@ class Part:
         return f"{shell}{_AWK if self.awk else _NO_INTERPRETER}\n".encode() + _packed(self)
 
     def python(self) -> str:
-        """Returns this part as one Python script."""
+        """Returns Python source code that bundles all of the script's modules and calls its ``main``."""
         modules = [(f"backends.on_node.{name}", _file(f"{name}.py").decode()) for name in self.modules.split()]
         return _LOAD % ([("backends", ""), ("backends.on_node", ""), *modules], modules[-1][0])
 
@@ -138,7 +144,7 @@ def _packed(part: Part) -> bytes:
 
 
 class ProgramStreams(Protocol):
-    """The standard streams of the program, such as an ``ExecSession``."""
+    """The stdin and stdout of a script that dnet-tui runs on a node. ``ExecSession`` implements this protocol."""
 
     async def read(self) -> bytes: ...
 
@@ -150,11 +156,14 @@ class ProgramStreams(Protocol):
 async def messages(
     session: ProgramStreams, timeout: Callable[[], float | None] = lambda: None, max_line: float = math.inf
 ) -> AsyncIterator[bytes]:
-    """Yields the program's messages as undecoded JSON. Other output, such as a login banner, is skipped.
+    """Yields the JSON lines, undecoded, that dnet-tui's script on a node prints. Other output, such as a login banner,
+    is skipped.
 
     Raises ``TimeoutError`` after ``timeout()`` seconds without output, and ``Disconnected`` for a line longer than
-    ``max_line``. If the session ends after other output, raises ``Disconnected`` with its last line, or ``Unreachable``
-    if the program never started: a login shell that denies access prints the reason.
+    ``max_line``.
+
+    If there was non-JSON output, its last line is raised as an error at EOF, since it usually explains a failure, such
+    as a denied login. The error is ``Unreachable`` if the script never sent a message, and ``Disconnected`` otherwise.
     """
     rest, shell_output, started = b"", b"", False
     while True:
@@ -164,7 +173,7 @@ async def messages(
             break
         *lines, rest = (rest + data).split(b"\n")
         if len(rest) > max_line:
-            raise Disconnected("dnet-tui's program there sent a line that is too long")
+            raise Disconnected("dnet-tui's script on the node sent a line that is too long")
         for line in lines:
             if line.startswith(b"{"):
                 started = True
@@ -178,7 +187,7 @@ async def messages(
 
 
 class _Envelope(msgspec.Struct, frozen=True):
-    """The fields that say what a message is for."""
+    """The common fields of the messages from a script on a node, used to match each message to its request."""
 
     id: int = -1
     more: bool = False
@@ -197,10 +206,13 @@ class RequestFailed(BackendError):
 
 
 class NodeProgram:
-    """Sends requests to a part of the program. ``session`` runs its command, and ``name`` is the node's name."""
+    """A client for one of dnet-tui's scripts on a node: it starts the script, sends requests and reads the responses.
+
+    ``session`` must be running ``part.command()`` on the node. ``name`` is the node's name, for error messages.
+    """
 
     def __init__(self, session: ProgramStreams, name: str, part: Part, *, delay: float = 0.0) -> None:
-        """``delay`` is the number of seconds that ``session`` may add to each response."""
+        """``delay`` is added to each response timeout, in seconds, for sessions that are slow to deliver messages."""
         self._session, self._name, self._part, self._delay = session, name, part, delay
         self._waiting: dict[int, asyncio.Queue[tuple[_Envelope, bytes] | None]] = {}
         self._number = 0
@@ -209,9 +221,10 @@ class NodeProgram:
         self._reader = asyncio.create_task(self._read(), name=f"program on {name}")
 
     async def start(self, *, sudo: bool) -> Hello:
-        """Sends the program's code and returns its first message. Closes the session unless the program is running.
+        """Sends the script's code to the node, and returns the ``Hello`` message with which the node responds.
 
-        Raises ``BackendError`` if there is no such message.
+        Raises ``BackendError`` if no such message arrives. If the script did not start, for example because the node
+        has no interpreter, the session is closed.
         """
         hello = None
         try:
@@ -242,10 +255,12 @@ class NodeProgram:
         until: Callable[[_Response], bool] | None = None,
         **values: Any,
     ) -> _Response:
-        """Has dnet-tui's script on the node run an operation, such as ``do="ping"``, and returns the response.
+        """Asks dnet-tui's script on the node to run an operation, such as ``do="ping"``, and returns the response as a
+        ``kind``.
 
-        Sets ``started`` when the first part of the response arrives. Returns early with a part for which ``until`` is
-        true. ``values`` are passed to ``stream_request``.
+        A response may consist of several messages. The event ``started`` is set when the first one arrives. The result
+        is the last message, or the first for which ``until(message)`` is true. ``values`` are passed to
+        ``stream_request``.
         """
         try:
             async with contextlib.aclosing(self.stream_request(do, **values)) as parts:
@@ -262,10 +277,11 @@ class NodeProgram:
     async def stream_request(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> AsyncGenerator[bytes, None]:
-        """Sends a request to dnet-tui's script on the node, and yields each response line as it arrives.
+        """Sends a request to dnet-tui's script on the node, and yields each response line, as undecoded JSON, when it
+        arrives.
 
-        The lines are undecoded JSON. ``at`` is the network namespace to run in. ``limit`` is the timeout in seconds per
-        test, not per request.
+        ``at`` is the network namespace to run the operation in. ``limit`` is the timeout in seconds for each network
+        test that the operation performs, not for the whole request.
         """
         if self.ended:
             raise self._disconnected_error()

@@ -15,7 +15,7 @@ from backends.on_node.tables import parse_address, parse_endpoint
 
 SUPPORTED = sys.platform == "linux"
 
-#: Host and port, and whatever else ``getpeername`` returns.
+#: A socket address as returned by ``getpeername``: host and port, followed by further fields for IPv6.
 Address = tuple[str, int]
 
 # From linux/netlink.h and linux/sock_diag.h.

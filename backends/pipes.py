@@ -18,7 +18,7 @@ from backends.api import EngineStream, StreamUse, TcpPipe
 _CHUNK = 64 * 1024
 #: More than a socket's buffer usually holds, so that one read empties it.
 _READ_SIZE = 256 * 1024
-#: After a larger read, the next one first lets other tasks run. A fast sender would otherwise hold up the event loop.
+#: After a read of more than this many bytes, yield to the event loop, so that a fast sender cannot starve other tasks.
 _SMALL_READ = 4096
 
 
@@ -44,10 +44,10 @@ class PlainPipe:
 
 
 class SocketStream(EngineStream):
-    """``EngineStream`` on a connected, non-blocking socket.
+    """An ``EngineStream`` on a connected, non-blocking socket.
 
-    Unlike asyncio's streams, it reads only on request. A reader that pauses therefore costs no wake-ups, and the socket
-    can be handed to a thread.
+    Unlike asyncio's streams, it reads from the socket only while ``read`` is being awaited. So incoming data does not
+    wake the event loop while the caller pauses, and a thread can take over the socket.
     """
 
     def __init__(self, connected: socket.socket) -> None:

@@ -7,9 +7,10 @@ import shlex
 from collections.abc import Iterable
 from typing import LiteralString
 
-#: A terminal acts on these before the shell sees any quote: a pasted ``^U`` deletes the line up to it.
+#: Control characters that a terminal interprets even inside quotes. For example, a pasted ``^U`` erases the line.
 _CONTROL = re.compile(r"[\x01-\x09\x0b-\x1f\x7f-\x9f]")
-#: NUL is not escaped, so the line is rejected: no argument can hold it, and an escape would silently truncate the word.
+#: Characters to escape within ``$'…'``. An argument cannot contain NUL, and an escaped NUL would silently truncate it.
+#: NUL is therefore left unescaped, which makes the command fail instead.
 _ESCAPED = re.compile(r"[\x01-\x1f\x7f-\x9f'\\]")
 
 
@@ -36,7 +37,7 @@ def command_line(start: LiteralString, *arguments: str | int) -> str:
 
 
 def shell_for(command: str) -> str:
-    """Returns the shell that can run ``command``: dash does not know the ``$'…'`` form."""
+    """Returns ``bash`` if ``command`` uses ``$'…'`` quoting, which dash does not support. Otherwise returns ``sh``."""
     return "bash" if "$'" in command else "sh"
 
 

@@ -32,7 +32,7 @@ _ORDINARY_WORD = re.compile(
     r"(?:(?:mon|don|tur|hoc|joc|whis|hot|lac|mic)key|(?:by|com|encom|sur|tres|over|under|low|high|multi)pass"
     r"|basalt|(?:pos|ob)session|keycode)s?"
 )
-#: Kernel parameters and the subjects of constraints: ``net.core.somaxconn``, ``node.labels.key``.
+#: Prefixes of sysctls and placement constraints, which are never secret: ``net.core.somaxconn``, ``node.labels.key``.
 _PUBLIC_PREFIXES = ("net.", "kernel.", "node.labels.", "engine.labels.")
 #: Options that have a secret-looking name but no secret value.
 _PUBLIC_OPTION = re.compile(r"^--(?:no|with|skip|secret)-(?!key)|-(?:stdin|file|path|dir|timeout|connections)$")
@@ -64,7 +64,7 @@ _SHORT_OPTIONS = {
     }.items()
     for program in programs.split()
 }
-#: Long options with one dash, as Go programs have them: not ``-p`` with a value.
+#: Go-style long options with a single dash, which must not be mistaken for ``-p`` with an attached password.
 _WHOLE_OPTION = re.compile(r"""-(?:password(?=[\s="']|\Z)|port\b|precision\b)""")
 #: Options of curl that take no value, so that another may follow in the same word: ``-fsu``.
 _CURL_SWITCHES = re.compile(r"-[0-46BGIJLNORSZafgijklnpqsv]++(?=[uUb])")
@@ -91,7 +91,8 @@ _BEFORE_ARGUMENT = (
 )
 #: Maximum number of words that ``_BEFORE_ARGUMENT`` can span.
 _MAX_WORDS_BEFORE = 8
-#: Programs whose ``login`` takes ``-p``, and their commands after which ``login`` is a name and ``-p`` a port.
+#: Programs whose ``login`` subcommand takes a password with ``-p``. After one of ``_OTHER_COMMANDS``, however,
+#: ``login`` is just a name and ``-p`` publishes a port.
 _LOGIN_CLIENTS = ("docker", "podman", "nerdctl", "buildah", "skopeo", "helm", "oras", "crane", "az", "cf", "oc")
 _OTHER_COMMANDS = ("run", "create", "update", "exec", "build", "compose", "service")
 #: One option of ``docker service create`` with its value, if it takes one. The first other word is the image.
@@ -116,7 +117,7 @@ _QUOTE = r"""(?:'"'"'|'\\''|\\*+["'])"""
 _QUOTED_KEY = re.compile(
     rf"{_QUOTE}(?:,?\s++|,)(?:value|{_QUOTE}value{_QUOTE})[:=]\s*+|{_QUOTE}\]?\s*+(?::|=>?|\|\|=)\s*+"
 )
-#: ``key="Name" value="…"``: the name decides.
+#: XML of the form ``key="Name" value="…"``. ``Name`` determines whether the value is secret, not the word ``key``.
 _KEY_ATTRIBUTE = re.compile(rf"key={_QUOTE}[\w.:-]++{_QUOTE}\s++value=", re.IGNORECASE)
 #: Around the first argument of a call: ``define('NAME', 'value')``.
 _CALL_START = re.compile(rf"\( ?{_QUOTE}\Z")
@@ -128,11 +129,11 @@ _XML_TEXT = re.compile(
 )
 #: Before the first word of a line; ``item`` is the dash of a YAML list.
 _LINE_START = re.compile(r"[ \t]*+(?P<item>- ++)?")
-#: Directives of configuration files that a password follows after a space.
+#: Configuration file directives that are followed by a space and a password.
 _DIRECTIVES = ("requirepass", "masterauth", "auth_pass", "rootpw", "bindpw")
 _COLON = re.compile(r":[ \t]++")
 _LINE_BREAKS = re.compile(r"(?>(?:[ \r]*+\n)+)")
-#: A YAML value below its key: a block scalar, or lines that are no mapping.
+#: A YAML value below its key: a block scalar, or indented lines that are not a mapping.
 _BELOW_KEY = re.compile(
     r":[ \t]*+(?:[!&]\S{1,64}+ *+)?(?P<block>[|>][\d+-]{0,2}+[ \t]*+)?(?:#[^\n]{0,256}+)?"
     r"(?>(?:[ \r]*+\n)+)(?P<indent> ++)"
@@ -157,9 +158,9 @@ _UNQUOTED = re.compile(
 _QUOTED_START = re.compile(r"""(?<![^\s=\[,])["'](?P<lead>[^\s"']*+)\Z""")
 _BARE_START = re.compile(r"""[^\s"']*+""")
 _OPTION_WITH_EQUALS = re.compile(r"-[\w-]++=")
-#: Characters before a name in which the start of its argument is looked for.
+#: How many characters to search backwards from a name for the start of the argument that contains it.
 _LOOK_BACK = 256
-#: A field within one argument, by the quote that ends the argument. It may have spaces.
+#: Matches the rest of a field within an argument, including spaces. Keyed by the quote that ends the argument.
 _FIELD = {quote: re.compile(rf"(?>(?:(?![,;&] ?[\w.-][\w. -]{{0,64}}=| -)[^\n{quote}])*)") for quote in ("", "'", '"')}
 _WORD_WITH_AT = re.compile(r"(?<!\S)[^\s@]*+@\S*+")
 _USER = re.compile(r"[^/:]*+:")
@@ -192,7 +193,7 @@ _BEFORE_SECRET = re.compile(
     rf"|\bPASSWORD[ (](?={_QUOTE})|\.auth\([^,()]{{1,256}}+, ?(?={_QUOTE})"
 )
 
-#: Fields of the Engine API that are secret as a whole, that hold a command, and whose keys are chosen by users.
+#: Engine API fields that are entirely secret, fields that hold a command, and maps whose keys the user chooses.
 _SECRET_FIELDS = frozenset({"Data", "JoinToken", "UnlockKey", "SigningCAKey"})
 _COMMAND_FIELDS = frozenset({"Args", "Command", "Cmd", "Entrypoint", "Test", "Env"})
 _MAP_FIELDS = frozenset({"Labels", "Annotations", "Options", "DriverOpts", "Config"})
@@ -211,8 +212,8 @@ def is_secret_name(name: str) -> bool:
 def redacted_text(text: str, *, is_argument: bool = False) -> str:
     """Replaces the secrets in ``text`` with ``***``.
 
-    Hides passwords in URLs, join tokens and private keys. Also hides values with a telling name, as in ``password=x``,
-    ``"password": "x"`` or ``--password x``.
+    Hides passwords in URLs, join tokens and private keys. Also hides values whose name suggests a secret, as in
+    ``password=x``, ``"password": "x"`` or ``--password x``.
 
     Pass ``is_argument`` if ``text`` is a single command-line argument. A space then does not end a secret value.
     """
@@ -268,7 +269,11 @@ def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) ->
 
 
 def secrets_in(arguments: Sequence[str]) -> Iterator[str]:
-    """Yields the parts of variables and arguments that ``redacted_arguments`` hides."""
+    """Yields the secrets in a list of command-line arguments or ``NAME=value`` variables, such as ``x`` in
+    ``PASSWORD=x``.
+
+    These are the substrings that ``redacted_arguments`` replaces with ``***``.
+    """
     for word, redacted in zip(arguments, redacted_arguments(arguments), strict=True):
         if redacted != word and HIDDEN in redacted:
             first, *between, last = redacted.split(HIDDEN)
@@ -460,7 +465,7 @@ def _named_value(name: re.Match[str], starts_argument: bool) -> tuple[int, int] 
         if (line or text.endswith("  ", 0, start)) and not text.startswith(HIDDEN, value):  # YAML, or a header
             return _rest_of_line(text, value)
         return _value_at(text, value)
-    if text.endswith("variable '", 0, start) and text.startswith(" ", end):  # docker on a bad line of an env file
+    if text.endswith("variable '", 0, start) and text.startswith(" ", end):  # docker's env file error message
         return end + 1, _value_at(text, start - 1)[1]
     if word in _DIRECTIVES and text.startswith(" ", end):
         first, last = _value_at(text, end + 1)

@@ -1,7 +1,7 @@
-"""Fetches the network interfaces and routes of the nodes when a form needs them.
+"""Fetches the network interfaces and IP routes of the nodes, which the UI's forms use for hints.
 
-This machine's routes are read from ``/proc``. On other nodes, a command is run through their link. Results are cached
-for a minute. If a node cannot be queried, the result says why.
+This machine's routes are read from ``/proc``. On other nodes, a shell command reads them. Results are cached for a
+minute. If a node cannot be queried, the result says why.
 """
 
 from __future__ import annotations

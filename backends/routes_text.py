@@ -42,7 +42,9 @@ class RouteTable:
     default_interface: str = ""
     """Interface of the default route; empty where there is none."""
     addresses: tuple[str, ...] = ()
-    """All of the host's own addresses, also those on ``lo`` or outside every subnet, such as a floating IP."""
+    """The host's non-loopback IP addresses, including those that are assigned to ``lo`` or belong to no routed subnet,
+    such as a floating IP.
+    """
 
 
 def sections(text: str) -> dict[str, str]:

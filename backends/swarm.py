@@ -1,7 +1,7 @@
 """A ``Cluster`` that connects to one Docker engine, and on demand to the swarm's other nodes.
 
-Each node is reached through a ``NodeLink``, which the first willing ``LinkProvider`` creates. The last provider is
-``Logins``, which serves every node; ``open_swarm`` chooses its implementation.
+To connect to a node, the cluster tries each ``LinkProvider`` in turn until one returns a connection (``NodeLink``). The
+last resort is a ``Logins`` provider, which accepts every node. ``open_swarm`` uses SSH for that.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
-#: Kinds that are local to each node; a screen that shows them needs all engines.
+#: Object types that are local to each node; a screen that shows them needs all engines.
 PER_NODE = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.ENGINE})
 #: Seconds that a request waits for a node's connection, unless a prompt is pending.
 CONNECT_TIMEOUT = 20.0
@@ -44,7 +44,7 @@ _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class SwarmCluster(EngineCluster):
-    """A ``Cluster`` that connects to one Docker engine, and to each of the swarm's other nodes through a link.
+    """A ``Cluster`` that connects to one Docker engine, and to the swarm's other nodes as needed, usually over SSH.
 
     It also implements ``Nodes``, the interface for running shells and commands on the nodes.
     """
@@ -64,9 +64,11 @@ class SwarmCluster(EngineCluster):
     ) -> None:
         """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
-        The ``providers`` are asked for each other node's link in this order, and ``logins`` last. The relay service stands
-        in for ``logins`` as far as ``relay`` allows. With ``failover``, another manager can replace ``engine``.
-        With ``on_demand``, ``watch`` contacts no node; only requests to a node and ``connect_all`` do.
+        To connect to another node, the ``providers`` are tried in order, and then ``logins`` (SSH). If the ``relay``
+        policy allows it, a temporary swarm service can be used instead of SSH.
+
+        With ``failover``, the cluster switches to another manager if ``engine`` fails. With ``on_demand``, ``watch``
+        never connects to other nodes; only ``connect_all`` and requests to a specific node do.
         """
         super().__init__(engine, interest=interest)
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
@@ -76,7 +78,7 @@ class SwarmCluster(EngineCluster):
         logins.on_change = self.on_access_change
         self._connector: LinkConnector | None = None
         self._links: dict[str, NodeLink] = {}
-        """The links to the other nodes that have been contacted, by node ID."""
+        """The connections to the other nodes that have been contacted, by node ID."""
         self._connect_all = self._syncing = False
         self._on_demand = on_demand
         self._leaving: set[asyncio.Task[None]] = set()
@@ -91,7 +93,7 @@ class SwarmCluster(EngineCluster):
         )
         self.subscribe(self._changed)
 
-    # -- interface for the screen -----------------------------------------------------------------------
+    # -- interface for the UI ---------------------------------------------------------------------------
 
     @property
     def nodes(self) -> SwarmCluster | None:
@@ -150,7 +152,7 @@ class SwarmCluster(EngineCluster):
     async def try_again(self, node_id: str) -> None:
         """Reconnects to a node at the user's request.
 
-        Before a retry, the link reloads its settings and forgets that the node rejected an earlier login.
+        The node's connection settings are reloaded first, and any earlier login failure is forgotten.
         """
         node = self.snapshot.nodes.get(node_id)
         if node is None or node_id == self.snapshot.node_id:
@@ -168,7 +170,7 @@ class SwarmCluster(EngineCluster):
             self._connect(self._node(node_id))
 
     async def reset(self, node_id: str) -> None:
-        """Forgets a node's data, and replaces its link with a new one."""
+        """Discards a node's cached data and its connection, and connects to the node again."""
         await self.remove(node_id)
         self._links.pop(node_id, None)
         if node_id in self.snapshot.nodes:
@@ -203,7 +205,7 @@ class SwarmCluster(EngineCluster):
 
     async def aclose(self) -> None:
         await self._failover.aclose()
-        await self.swarm_link.leave()  # before the engines close, since it needs them
+        await self.swarm_link.leave()  # removing the relay service needs the engines, so do it before they close
         await super().aclose()
         if self._notify_timer is not None:
             self._notify_timer.cancel()
@@ -218,7 +220,7 @@ class SwarmCluster(EngineCluster):
             _log.warning("connections to nodes did not close in time")
 
     def on_access_change(self) -> None:
-        """Schedules a notification that the state of a link has changed.
+        """Schedules a notification to subscribers that the status of a connection to a node has changed.
 
         Hundreds of connections may change at once, so changes within ``REACH_DEBOUNCE`` seconds share one notification.
         """
@@ -241,16 +243,24 @@ class SwarmCluster(EngineCluster):
     # -- failover ---------------------------------------------------------------------------------------
 
     def _connected_manager(self, node_id: str) -> Engine | None:
-        """Returns a manager's engine if it responds, and not over the relay service, which needs the primary engine."""
+        """Returns the existing API client for a manager if it can be used for a failover, or else ``None``.
+
+        The manager must be responding. It must not be connected through dnet-tui's relay service (the temporary swarm
+        service that replaces SSH), because that connection runs through the manager that has failed.
+        """
         link, status = self.snapshot.links.get(node_id), self.access_status(node_id)
         if link is None or link.state is not LinkState.LIVE or (status is not None and status.relay is not None):
             return None
         return self._others[node_id].engine if node_id in self._others else None
 
     def _new_manager(self, node: Node) -> Engine | None:
-        """Creates a client for a manager, on a link of its own that neither prompts nor uses the relay service."""
+        """Creates an API client for a manager that is a failover candidate, on a new connection.
+
+        The connection never prompts the user, and never uses dnet-tui's relay service (the temporary swarm service that
+        replaces SSH). Returns ``None`` for the manager that dnet-tui connected to at startup.
+        """
         if self._links.get(node.id) is self._first_link:
-            return None  # it is reached only through the endpoint that the user gave
+            return None  # this manager is reached only through the endpoint that the user specified
         offers = (provider.link(node, self) for provider in self._providers if provider is not self.swarm_link)
         return self._engine_for(next(filter(None, offers), None) or self._logins.quiet_link(node, self))
 
@@ -335,14 +345,19 @@ class SwarmCluster(EngineCluster):
             raise Unreachable(f"{snapshot.nodes[node_id].name}: {link.problem}", hint=link.hint)
 
     def _is_pending(self, node_id: str) -> bool:
-        """Returns whether a node's link waits for the user's answer to a prompt, or for its relay task to start."""
+        """Returns whether the connection to a node is waiting for the user to answer a login prompt, or for the swarm
+        task through which dnet-tui will reach the node to start.
+        """
         status = self.access_status(node_id)
         if status is not None and status.relay is not None:
             return status.relay.phase == "starting"
         return status is not None and status.link is not None and status.link.phase == "asking"
 
     async def _link_for(self, node_id: str, capability: Capability) -> NodeLink:
-        """Returns a node's link once it has ``capability``, connecting first if necessary. Raises ``BackendError``."""
+        """Returns the connection to a node, connecting first if necessary.
+
+        Raises ``BackendError`` if the connection fails or does not support ``capability``, such as running commands.
+        """
         if node_id == self.snapshot.node_id:  # empty on a plain engine
             link, engine = self.engine.link, self.snapshot.engine
         else:
@@ -391,8 +406,8 @@ def open_swarm(
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
-    ``first``, if given, creates the API client for that endpoint. ``engine_for`` creates all remaining clients.
-    The ``providers`` are asked for each other node's link, in this order, before SSH is used.
+    ``first``, if given, creates the API client for that endpoint. ``engine_for`` creates all remaining clients. To
+    connect to another node, the ``providers`` are tried in order before SSH.
     """
     logins = Machines(questions=questions, mappings=mappings, sudo=sudo)
     engine = (first or engine_for)(logins.primary_link(spec))

@@ -1,6 +1,7 @@
-"""The ports that Swarm needs between nodes, and the test of them that join, doctor and trace share.
+"""Defines the ports that Swarm needs between nodes, and tests whether they are open.
 
-TCP is tested by connecting. UDP and ESP (IPsec) are tested by sending packets and watching for them at the target.
+The test is used when joining a node and by the network diagnostics (the ``doctor`` and ``trace`` commands). TCP is
+tested by connecting. UDP and ESP (IPsec) are tested by sending packets and capturing them on the target node.
 """
 
 from __future__ import annotations
@@ -21,10 +22,11 @@ _Response = TypeVar("_Response")
 MANAGER_PORT, GOSSIP_PORT = 2377, 7946
 #: Names of ports. ``ESP`` stands for encrypted packets, which have no port.
 GOSSIP_TCP, GOSSIP_UDP, ESP = f"{GOSSIP_PORT} tcp", f"{GOSSIP_PORT} udp", "ESP"
-#: Seconds that a packet may take.
+#: Seconds to wait for a test packet to arrive.
 PACKET_TIMEOUT = 1.2
-#: If requests are slow: the most seconds that a target waits for packets, and seconds between its reports. The wait
-#: covers two starts of a one-shot task, and ends before the task's lifetime and the probe's ``SILENCE`` do.
+#: For ``run_checks(slow=True)``: how long a target captures packets at most, and the interval between its reports, in
+#: seconds. The capture is long enough for two temporary diagnostic tasks to start, one after the other. It is shorter
+#: than such a task's time limit and the idle timeout (``SILENCE``) of the script that the task runs.
 SLOW_LISTEN, _REPORT_INTERVAL = 80.0, 0.3
 #: Source node, target node and the name of a port.
 PortCheck = tuple[str, str, str]
@@ -41,7 +43,10 @@ def data_path_port(snapshot: Snapshot) -> int:
 
 
 def tcp_ports(manager: int) -> tuple[str, ...]:
-    """Returns the names of a node's TCP ports. ``manager`` is its manager port, or 0 for a worker."""
+    """Returns the TCP ports that Swarm needs on a node, such as ``("2377 tcp", "7946 tcp")``.
+
+    ``manager`` is the node's manager port, or 0 for a worker.
+    """
     return (f"{manager} tcp", GOSSIP_TCP) if manager else (GOSSIP_TCP,)
 
 
@@ -50,16 +55,16 @@ def udp_ports(data_port: int) -> tuple[str, ...]:
 
 
 def split_port(name: str) -> tuple[int, str]:
-    """Splits the name of a port, such as ``7946 tcp``, into number and protocol; ``(0, "")`` for ESP."""
+    """Splits a string such as ``7946 tcp`` into port number and protocol. Returns ``(0, "")`` for ``ESP``."""
     number, _, protocol = name.partition(" ")
     return int(number) if protocol else 0, protocol
 
 
 class PortTester:
-    """Runs port tests on one machine. Each method raises ``BackendError`` if the machine cannot do its part.
+    """Runs port tests from one machine. Its methods raise ``BackendError`` if the machine cannot run the test.
 
-    ``request`` sends a request to dnet-tui's program there, and returns ``None`` if there is no response. Without it,
-    ``problem`` says why the program does not run.
+    ``request`` is a function that sends a request to dnet-tui's test script on that machine, and returns the response
+    or ``None``. If the script could not be started, omit ``request`` and pass the reason as ``problem``.
     """
 
     def __init__(self, request: Callable[..., Awaitable[Any]] | None = None, problem: str = "") -> None:
@@ -79,7 +84,9 @@ class PortTester:
         return (await self.request(responses.ConnectResults, "connect", to=to, limit=limit)).connected
 
     async def send(self, packets: Sequence[tuple[str, int, str]]) -> Sequence[str]:
-        """Sends each (host, port, text). Returns an error message for each packet; empty if it was sent."""
+        """Sends a test packet for each (host, port, payload). Returns an error message per packet, or ``""`` if it was
+        sent.
+        """
         return (await self.request(responses.MarkResults, "mark", to=packets)).problems
 
 
@@ -98,18 +105,20 @@ async def run_checks(
     slow: bool = False,
     data_addresses: Mapping[str, str] | None = None,
 ) -> tuple[dict[PortCheck, str], dict[PortCheck, str]]:
-    """Runs ``checks`` concurrently. Returns the results, and the reason for each check that could not run.
+    """Tests ports between nodes concurrently. Each check is (source node, target node, port), with a port such as
+    ``7946 udp``.
 
-    A result is ``ok``, ``lost``, ``filtered`` (the packet reached the target's interface but not its sockets),
-    ``refused``, or a kernel error. With ``retry``, each packet is sent three times. Never raises ``BackendError``.
+    Returns two dicts: the result of each check, and the reason for each check that could not run. A result is ``ok``,
+    ``lost``, ``filtered`` (the packet reached the target's interface but not its sockets), ``refused``, or a kernel
+    error. With ``retry``, each packet is sent three times. Never raises ``BackendError``.
 
-    Set ``slow`` if a request may take seconds to arrive. A packet then counts as missing only if its target has
-    provably listened until after it was sent.
+    Set ``slow`` if requests may take seconds to reach the nodes. A packet then counts as lost only if the target is
+    known to have still been capturing after the packet was sent.
     """
     marker, results, sent_at = f"dnet{secrets.token_hex(4)}", dict[PortCheck, str](), dict[str, float]()
     unsent: dict[PortCheck, str] = {}
     ordered_at: dict[str, float] = {}
-    """For the text of each packet, when its source was first asked to send it."""
+    """When each packet's source node was first asked to send it, keyed by the packet's payload."""
     skipped = {check: "its address is unknown" for check in checks if not addresses[check[1]]}
     connecting, sending, receiving = (dict[str, list[PortCheck]]() for _ in range(3))
     for check in checks:
@@ -148,18 +157,19 @@ async def run_checks(
         seconds = max(limit, PACKET_TIMEOUT * (2 if retry else 1))
         values: dict[str, object] = {"port": 0, "ports": ports, "marker": marker, "marks": len(own), "limit": seconds}
         began = time.monotonic()
-        """The earliest time at which the node can have begun to listen."""
+        """The earliest time at which the node could have started capturing packets."""
 
         def is_decided(check: PortCheck, seen: responses.SniffResult) -> bool:
             if not slow:
                 return check[0] in sent_at
-            # The packet left before its sender confirmed that.
+            # ``sent_at`` is when the sender's confirmation arrived, so the packet was sent before that time.
             return began + seen.seconds > sent_at.get(check[0], math.inf) + _REPORT_INTERVAL
 
         def is_complete(seen: responses.SniffResult) -> bool:
             nonlocal began
-            # A report is younger than the order for any packet in it. Without this, the node would have to listen on
-            # for as long as it took to start.
+            # A report that lists a packet was written after we asked for that packet to be sent. This gives a later,
+            # more accurate start time for the capture. Otherwise the node would have to keep capturing for as long
+            # again as its capture took to start.
             orders = (ordered_at.get(payload, -math.inf) for _, _, _, payload, _ in seen.packets)
             began = max(began, max(orders, default=-math.inf) - seen.seconds)
             return all(check in skipped or is_decided(check, seen) for check in own)

@@ -1,4 +1,4 @@
-"""Container files as tar streams.
+"""Copies files to and from containers as tar streams, like ``docker cp``.
 
 ``/containers/ID/archive`` works without a shell in the image, and on stopped containers. Each stream has its own
 connection and thread, so memory use stays constant and the event loop is not blocked.
@@ -40,9 +40,9 @@ _GO_SPECIAL = 1 << 26 | 1 << 25 | 1 << 24 | 1 << 21 | 1 << 19
 
 
 class _ArchiveConnection(io.RawIOBase):
-    """The connection of one archive request, for use by a thread.
+    """A blocking file object for one ``/containers/ID/archive`` request, used from a worker thread.
 
-    As a file, it reads the response's body, and sends each write as one chunk of the request's body.
+    Reading returns the response body. Each write is sent as one HTTP chunk of the request body.
     """
 
     def __init__(self, engine: Caller) -> None:
@@ -54,7 +54,7 @@ class _ArchiveConnection(io.RawIOBase):
     def perform(
         self, method: str, path: str, params: Mapping[str, str], produce: Callable[[BinaryIO], None] | None = None
     ) -> None:
-        """Sends the request and waits for the response's head. Raises ``BackendError`` for an error status."""
+        """Sends the request and waits for the response headers. Raises ``BackendError`` for an error status."""
         from backends.engine import sdk
 
         request = sdk.SdkRequest(method, target(path, self._api_version, params), body=produce)
@@ -81,7 +81,7 @@ class _ArchiveConnection(io.RawIOBase):
         return view.nbytes
 
     def interrupt(self) -> None:
-        """Ends the thread that uses the connection. Call it on the event loop."""
+        """Aborts the transfer, so that the worker thread's blocked read or write fails. Call this on the event loop."""
         self._calls.stop(interrupt=True)
         if self._stream is not None and self._stream.socket is not None:
             with contextlib.suppress(OSError):
@@ -134,7 +134,9 @@ class _ArchiveConnection(io.RawIOBase):
         self._on_loop(send, limit=None)
 
     def _receive(self) -> bool:
-        """Parses the next bytes from the engine. Returns ``False`` at EOF, or raises ``ValueError`` if it is early."""
+        """Receives and parses more of the response. Returns ``False`` at EOF. Raises ``ValueError`` if the response is
+        truncated.
+        """
         stream = self._stream
         assert stream is not None
         data = stream.socket.recv(_PIECE) if stream.socket is not None else self._on_loop(stream.read)

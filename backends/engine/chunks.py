@@ -1,14 +1,14 @@
-"""Byte-level framing of responses: HTTP and its chunks, lines and Docker's multiplexed frames.
+"""Incremental parsers for Engine API responses: HTTP, chunked encoding, lines, and Docker's stdout/stderr frames.
 
-These are state machines without I/O. They accept data split at any point and are cheap for many small pieces (the
-engine flushes after every log line).
+These are state machines without I/O. They accept data split at any point, and stay fast with many small pieces, since
+the engine flushes after every log line.
 """
 
 from __future__ import annotations
 
 from backends.errors import BadResponse
 
-#: Largest plausible chunk size: that of the largest frame. Chunks are not buffered.
+#: Largest plausible HTTP chunk: the largest possible stdout/stderr frame plus its header. Chunks are not buffered.
 _MAX_CHUNK_SIZE = 2**32 + 8
 #: Maximum buffered bytes per frame. Engines send at most 32 KiB; some log drivers send a whole line.
 FRAME_LIMIT = 1024 * 1024
@@ -84,7 +84,7 @@ class ResponseParser:
 
     def __init__(self, method: str = "GET") -> None:
         self.status = 0
-        """0 until the head is complete."""
+        """The HTTP status code; 0 until all headers have been received."""
         self.headers: dict[str, str] = {}
         """Headers by lower-case name."""
         self._method, self._head, self._tail = method, b"", b""
@@ -94,18 +94,22 @@ class ResponseParser:
 
     @property
     def complete(self) -> bool:
-        """True once the framing shows that the body has ended. A body without framing ends only at EOF."""
+        """True once the whole body has been received. Never true for a body that has neither a length nor chunked
+        encoding, since such a body ends only at EOF.
+        """
         return self._chunks.ended if self._chunks is not None else self._left is not None and self._left <= 0
 
     @property
     def reusable(self) -> bool:
-        """True if exactly one whole response was fed, so that the connection can carry another request."""
+        """True if the connection can be used for another request: it is keep-alive, the response is complete, and no
+        extra bytes followed.
+        """
         exact = self._tail == b"0\r\n\r\n" if self._chunks is not None else self._left == 0
         return self._keep_alive and self.complete and exact
 
     @property
     def left(self) -> int:
-        """Bytes that are certain to follow; 0 if unknown."""
+        """The number of bytes still to come in the body, or in the current HTTP chunk; 0 if unknown."""
         return self._chunks.left if self._chunks is not None else max(0, self._left or 0)
 
     @property
@@ -114,19 +118,19 @@ class ResponseParser:
         return self._chunks.ends if self._chunks is not None else []
 
     def feed_head(self, data: bytes) -> bytes:
-        """Parses bytes up to the end of the head, and returns those after it unchanged."""
+        """Parses the status line and headers in ``data``, and returns any bytes that follow the headers, unparsed."""
         while not self.status:
             head, separator, data = (self._head + data).partition(b"\r\n\r\n")
             self._head = b"" if separator else head
             if len(head) > _MAX_HEAD_BYTES:
-                raise ValueError("the response's head is too long")
+                raise ValueError("the response headers are too long")
             if not separator:
                 break
             self._parse_head(head)
         return data
 
     def feed(self, data: bytes) -> bytes:
-        """Parses received bytes and returns the part of the body in them. Raises ``BadResponse`` for a bad chunk."""
+        """Parses received bytes and returns their body content. Raises ``BadResponse`` for an invalid HTTP chunk."""
         data = self.feed_head(data)
         if self._chunks is not None:
             self._tail = (self._tail + data[-5:])[-5:]
@@ -138,7 +142,7 @@ class ResponseParser:
         return body
 
     def finish(self) -> None:
-        """Raises ``ValueError`` if the response cannot end here."""
+        """Call this at EOF. Raises ``ValueError`` if the response is incomplete."""
         framed = self._chunks is not None or self._left is not None
         if not self.status or (framed and not self.complete):
             raise ValueError("the response is truncated")

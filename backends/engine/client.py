@@ -1,7 +1,7 @@
-"""Client for one Docker engine.
+"""The API client for one Docker engine.
 
-Listings, streams and exec use ``backends.engine.http`` directly. Changes, pulls and archives go through the docker SDK
-(``backends.engine.sdk``), which is imported on first use.
+Read requests, streams and exec use ``backends.engine.http`` directly. Requests that change something, image pulls and
+file copies go through the Docker SDK (``backends.engine.sdk``), which is imported on first use.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 #: Responses up to this many bytes are decoded inline, which is faster than handing them to a thread.
 _MAX_INLINE_BYTES = 32 * 1024
-#: Threads for an engine's other blocking work: decoding, and waiting for a pull to start or for the first paint.
+#: Maximum threads per engine for decoding responses, and for waiting until a pull starts or the first screen is drawn.
 _MAX_HELPERS = 64
 
 
@@ -79,7 +79,8 @@ _Decoder = Callable[[bytes, str, float], _T]
 
 
 class SdkEngine:
-    """Client for the Docker engine behind a link. Implements ``backends.api.Engine``.
+    """The API client for one Docker engine, reached through the connection ``link``. Implements
+    ``backends.api.Engine``.
 
     It must be used in the event loop in which it was created.
     """
@@ -137,7 +138,9 @@ class SdkEngine:
         return True
 
     async def connect(self) -> None:
-        """Opens or reopens the link and negotiates the API version. Raises ``Unreachable`` and similar errors."""
+        """Connects or reconnects to the engine and negotiates the API version. Raises ``Unreachable`` and similar
+        errors.
+        """
         self._raise_if_closed()
         await self.link.open()
         self._raise_if_closed()
@@ -208,7 +211,7 @@ class SdkEngine:
             assert not callable(request.body)
             return await self._send(request.method, request.target, left, request.headers, request.body)
 
-        # A write that is on its way is not interrupted, because the engine might then stop halfway through it.
+        # A request in flight is not interrupted, because the engine might then leave the change half done.
         target, limit = self._target(path, params), timeout or self._timeouts.write
         response = await self._through_sdk(method, target, limit, headers, _encode(body), send, interrupt=False)
         return await self._decode(response, responses.json_or_text)
@@ -223,7 +226,10 @@ class SdkEngine:
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Like ``call``, but never uses the SDK. Exec uses it, so that a shell does not wait for the SDK's import."""
+        """Sends an Engine API request without the Docker SDK, and returns the decoded response.
+
+        ``docker exec`` requests use this, so that opening a shell does not have to wait for the slow import of the SDK.
+        """
         limit = timeout or (self._timeouts.read if method in ("GET", "HEAD") else self._timeouts.write)
         response = await self._send(method, self._target(path, params), limit, headers, _encode(body))
         return await self._decode(response, responses.json_or_text)
@@ -240,7 +246,9 @@ class SdkEngine:
 
     @contextlib.asynccontextmanager
     async def logs(self, key: Key, options: LogOptions) -> AsyncIterator[AsyncIterator[LogBatch]]:
-        """Streams log lines. The iterator ends with the log, and raises ``Disconnected`` if the stream is cut off."""
+        """Streams log lines. The iterator stops at the end of the log, and raises ``Disconnected`` if the stream is cut
+        off.
+        """
         from backends.engine.loglines import LogParser
         from backends.engine.streams import LOG_CAPACITY
 
@@ -311,7 +319,7 @@ class SdkEngine:
         except TimedOut as error:
             if self.shared is None or not (reason := self.shared.saturation_reason):
                 raise
-            hint = "Close a shell or log on it, or raise MaxSessions in its sshd_config."
+            hint = "Close one of the node's shells or logs, or raise MaxSessions in its sshd_config."
             raise TimedOut(f"The node has no free SSH session: {reason}.", hint=hint) from error
 
     async def attach(self, container_id: str, *, kill: bool = True) -> HijackedExec:
@@ -459,10 +467,11 @@ class SdkEngine:
         *,
         interrupt: bool,
     ) -> EngineResponse:
-        """Has the SDK perform a request on a thread. Its adapter runs ``send(request, seconds left)`` on the loop.
+        """Builds a request with the Docker SDK on a worker thread, and sends it by running ``send(request,
+        seconds_left)`` on the event loop.
 
-        Once this call is cancelled or has timed out, the request is no longer sent. ``interrupt`` also aborts it if it
-        is already on its way.
+        If this call is cancelled or times out before the request is sent, the request is dropped. With ``interrupt``, a
+        request that is already in flight is aborted too.
         """
         if not self._sdk_loaded:
             await self._helpers.compute(partial(importlib.import_module, "backends.engine.sdk"))
@@ -486,7 +495,8 @@ class SdkEngine:
     ) -> AsyncIterator[AsyncIterator[_B]]:
         """Yields an iterator over batches of the items in a streaming response, and closes the response afterwards.
 
-        ``what`` names the stream in errors. That of ``events`` never drops items, and its end is a lost connection.
+        ``what`` names the stream in error messages. If it is ``"events"``, items are never dropped, and the end of the
+        stream counts as a lost connection.
         """
         from backends.engine.streams import Batches, Channel, Reader
 
@@ -497,7 +507,7 @@ class SdkEngine:
         )
         self._readers.add(reader)
         try:
-            self._raise_if_closed()  # it may have been while the stream was opening
+            self._raise_if_closed()  # the client may have been closed while the stream was opening
             yield Batches(channel, shape)
         finally:
             reader.stop()

@@ -8,7 +8,7 @@ from types import MappingProxyType
 from backends.api import RequestStats
 from backends.engine.paths import path_template
 
-#: Rate in bytes per second below which time does not count as transfer time: the engine itself is stalling.
+#: Slowest plausible download rate in bytes per second. Any further delay is blamed on the engine, not the network.
 _MIN_RATE = 1000.0
 
 

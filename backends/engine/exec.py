@@ -23,12 +23,12 @@ from backends.engine.paths import segment, target
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
 from backends.versions import is_older
 
-#: Bytes that one read returns at most from a local engine.
+#: Maximum bytes per read from a local engine.
 CHUNK = 256 * 1024
 
 
 async def hijack(engine: Caller, path: str, body: bytes) -> OpenResponse:
-    """Sends an exec or attach request. What follows the response's head is a raw two-way stream."""
+    """Sends an exec or attach request, and upgrades the HTTP connection to a raw two-way stream."""
     headers = {"Connection": "Upgrade", "Upgrade": "tcp"}
     try:
         return await engine.http.open("POST", target(path, engine.api_version), _START_LIMIT, headers, body)
@@ -56,13 +56,14 @@ _CONSOLE_SIZE_API = (1, 42)
 _START_LIMIT = 15.0
 _PROBE_LIMIT = 10.0
 _PROBE_TIMED_OUT = "The container did not respond while dnet-tui was looking for a shell in it."
-#: Seconds within which a command normally exits after its output ends: its pipes stay open while it runs.
+#: Seconds to wait for the exit code after the output ends. If the command is still running then, the connection was
+#: lost, because the engine keeps the output open for as long as the command runs.
 _EXIT_TIMEOUT = 5.0
 #: Seconds between attempts to resize the terminal of a command that is still starting.
 _RESIZE_DELAYS = (0.02, 0.05, 0.1, 0.2, 0.4)
 #: Seconds to wait after ctrl-c and after each ctrl-d: a shell drops input typed before its prompt is back.
 _KEY_DELAYS = (0.15, 0.2, 0.3, 0.5)
-#: Seconds for sending SIGHUP to a shell and seeing it end.
+#: Timeout in seconds for sending SIGHUP to a shell and waiting for it to exit.
 _HANGUP_TIMEOUT = 1.5
 
 
@@ -239,12 +240,12 @@ class HijackedExec:
         self._stream.close()
 
     async def _hang_up(self) -> bool:
-        """Sends SIGHUP to the shell, as closing a terminal does. Returns whether the shell has ended."""
+        """Sends SIGHUP to the shell, as closing a terminal does. Returns whether the shell has exited."""
         if self._hangup is None:
             return False
         with contextlib.suppress(BackendError, OSError):  # includes a timeout
             async with asyncio.timeout(_HANGUP_TIMEOUT):
-                # The process ID of a shell that has ended unnoticed may belong to another process.
+                # If the shell has already exited, its PID may have been reused by another process.
                 if (await self._state()).get("Running"):
                     await self._hangup()
                     while await self._response.receive():
@@ -282,7 +283,8 @@ class HijackedExec:
 class AttachedContainer(HijackedExec):
     """Connection to the stdin, stdout and stderr of a temporary container, like ``docker attach``.
 
-    There is no TTY. Closing the connection ends the container's input, and with ``kill`` removes the container.
+    There is no TTY. Closing the connection closes the container's stdin. If ``kill`` is set, it also removes the
+    container.
     """
 
     def __init__(self, engine: Caller, id: str, response: OpenResponse, kill: bool) -> None:
@@ -332,10 +334,10 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Opens a container's shell with one ``docker exec``, saving the extra exec of ``find_shell``.
+    """Finds and starts a container's shell in a single ``docker exec``, by running a small ``sh`` script.
 
-    Returns ``None`` if that fails or could lose an environment variable: some ``sh`` versions drop names like
-    ``node.role``.
+    Returns ``None`` if that fails, or if the container has an environment variable that ``sh`` might drop, such as
+    ``node.role``. The caller then uses ``find_shell``, which costs an extra exec.
     """
     try:
         container = await engine.request("GET", f"/containers/{segment(container_id)}/json")

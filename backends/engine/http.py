@@ -1,6 +1,6 @@
-"""The HTTP client for one engine. It runs on the event loop, on streams that the node's link dials.
+"""An asyncio HTTP client for one Docker engine. It gets its connections from a ``NodeLink``, such as a socket or SSH.
 
-No request is ever repeated here, so a write is never sent twice.
+It never retries a request, so a change is never sent twice.
 """
 
 from __future__ import annotations
@@ -27,18 +27,20 @@ from backends.engine.responses import (
 from backends.errors import BadResponse, Disconnected
 from backends.state.feed.clock import SystemClock, clock_timeout
 
-#: Maximum concurrent ``GET`` requests per engine, not counting streams. Writes do not queue behind them.
+#: Maximum concurrent ``GET`` requests per engine, not counting streams. Other methods are not limited.
 _MAX_READS = 4
 _MAX_IDLE = 8
 
 
 class OpenResponse:
-    """A response whose head is parsed, and whose body is still to be received. Its owner must close ``stream``."""
+    """An HTTP response whose headers have been parsed, but whose body has not been read. The caller must close
+    ``stream``.
+    """
 
     def __init__(self, stream: EngineStream, method: str) -> None:
         self.stream, self.parser = stream, ResponseParser(method)
         self.rest = b""
-        """Bytes that were received but not consumed, such as those that arrived with the head."""
+        """Bytes that were received but not yet consumed, such as body bytes that arrived together with the headers."""
 
     async def receive(self) -> bytes:
         """Returns the next raw bytes, for ``parser.feed``; ``b""`` at EOF. Raises ``OSError``."""
@@ -50,9 +52,9 @@ class OpenResponse:
 
 
 class HttpClient:
-    """Sends requests to one engine on keep-alive connections. Its methods raise ``BackendError``.
+    """Sends requests to one engine on keep-alive connections. Its methods raise ``BackendError`` on failure.
 
-    Timeouts pause while data arrives from the engine, so that a slow link does not look dead.
+    Timeouts pause while data arrives from the engine, so that a slow connection is not mistaken for a dead one.
     """
 
     def __init__(self, link: NodeLink, defaults: RequestDefaults, counter: Counter) -> None:
@@ -83,7 +85,7 @@ class HttpClient:
         headers: Mapping[str, str] | None = None,
         body: bytes | None = None,
     ) -> OpenResponse:
-        """Sends a request whose response is a stream. The head must arrive within ``limit`` seconds."""
+        """Sends a request whose response is a stream. The response headers must arrive within ``limit`` seconds."""
         async with self._timeout(request_name(method, target), limit):
             response = await self._send(method, target, headers, body)
             if response.parser.status >= 300:

@@ -5,7 +5,7 @@ from __future__ import annotations
 INFO = "/info"
 VERSION = "/version"
 SWARM = "/swarm"
-#: Paths of the listings by kind (``backends.model.Kind`` values), with the arguments that make them complete.
+#: The request that lists all objects of each type. The keys are ``backends.model.Kind`` values.
 LISTINGS = {
     "node": "/nodes",
     "service": "/services?status=true",

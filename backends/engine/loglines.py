@@ -45,7 +45,9 @@ class LogParser:
         self._raw: list[bytes] = []
         self._raw_size = 0
         self._continued: _PartialLine | None = None
-        """The unfinished log line that the buffered bytes continue, if they are the rest of an overlong message."""
+        """The unfinished log line to which the next bytes belong, after an oversized message had to be parsed before
+        its end arrived.
+        """
         self._open: dict[tuple[str, str], _PartialLine] = {}
         self._second, self._epoch = (b"", b""), 0
         self._attributes: tuple[bytes, tuple[str, str, str]] = (b"", ("", "", ""))
@@ -192,8 +194,7 @@ class _PartialLine:
         self.time, self.nanos, self.stream, self.source, self.node = time, nanos, stream, source, node
         self._text = b""
         self._cut = False
-        """True once the line has been returned in truncated form for being too long; its remaining bytes are dropped.
-        """
+        """True if the line was too long and has already been returned truncated. Its remaining bytes are dropped."""
 
     def add(self, data: bytes, whole: bool) -> list[LogLine]:
         """Appends ``data`` to this unfinished log line, and returns any lines that are now ready to show.

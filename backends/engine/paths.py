@@ -30,7 +30,7 @@ _LOGS = {
     Kind.TASK: "/tasks/{}/logs",
 }
 _PER_NODE = (Kind.VOLUME, Kind.IMAGE)
-#: Path segments before an ID or name, for counting requests by their kind.
+#: Path segments before an ID or name, for counting requests by endpoint.
 _COLLECTIONS = frozenset(
     ("nodes", "services", "tasks", "containers", "networks", "volumes", "images", "configs", "secrets", "exec")
 )
@@ -38,12 +38,15 @@ _ACTIONS = frozenset(("json", "create", "prune", "search", "get", "load"))
 _VERSIONED = re.compile(r"\A/v\d+\.\d+(?=/)")
 _FOLLOWS = re.compile(r"(^|&)follow=(1|true)\b", re.IGNORECASE)
 _ONCE = re.compile(r"(^|&)stream=(0|false)\b", re.IGNORECASE)
-#: Path suffixes of long-lived requests, which end only when the client or the work does.
+#: Path suffixes of long-lived requests, which stay open until the client disconnects or the work is done.
 _LONG_LIVED = ("/attach", "/attach/ws", "/session", "/grpc", "/build", "/images/create", "/images/load", "/wait")
 
 
 def target(path: str, api_version: str, params: Mapping[str, str] | None = None) -> str:
-    """Returns a request's target: ``path`` with the version prefix, unless it has one, and a query."""
+    """Returns the URL path and query for a request, such as ``/v1.44/services?status=true``.
+
+    The API version prefix is added unless ``path`` already has one.
+    """
     prefix = f"/v{api_version}" if api_version and not _VERSIONED.match(path) else ""
     query = ("&" if "?" in path else "?") + urlencode(params, errors="surrogateescape") if params else ""
     return prefix + quote(path, safe="%/?:@!$&'()*+,;=", errors="surrogateescape") + query
@@ -55,12 +58,14 @@ def unversioned(path: str) -> str:
 
 
 def request_name(method: str, path: str) -> str:
-    """Names a request in messages, such as ``GET /services``."""
+    """Returns a short label for a request, such as ``GET /services``, for use in messages."""
     return f"{method} {unversioned(path).partition('?')[0]}"
 
 
 def stream_use(target: str) -> StreamUse:
-    """Classifies a request as short-lived, long-lived (``docker logs -f``) or an optional stream."""
+    """Classifies a request by its URL as short-lived, long-lived (``docker logs -f``) or optional (events and stats
+    streams).
+    """
     path, _, query = target.partition("?")
     if path.endswith("/events"):
         return StreamUse.SPARE
@@ -78,9 +83,9 @@ def segment(text: str) -> str:
 
 
 def listing(kind: Kind) -> str:
-    """Returns the path and query that list all objects of a kind.
+    """Returns the path and query that list all objects of one type, such as ``/containers/json?all=true``.
 
-    Raises ``Unsupported`` for kinds that engines do not list.
+    Raises ``Unsupported`` for types that the Engine API cannot list, such as stacks.
     """
     try:
         return LISTINGS[kind.value]

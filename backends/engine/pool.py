@@ -21,7 +21,7 @@ from backends.errors import Disconnected, TimedOut
 _T = TypeVar("_T")
 #: Seconds past a call's timeout after which its thread is abandoned.
 _GRACE = 0.5
-#: Timeout for work that does not wait for an engine, and is slow only on an overloaded machine.
+#: Timeout in seconds for local work such as decoding, which is slow only on an overloaded machine.
 _COMPUTE_TIMEOUT = 600.0
 
 

@@ -20,7 +20,7 @@ from backends.errors import BadResponse
 _CHUNK = 1024 * 1024
 #: Seconds for which a prefetched response stays valid.
 MAX_AGE = 5.0
-#: Maximum seconds that other requests wait for the first paint.
+#: Maximum seconds that other requests wait for the UI to draw its first screen.
 FIRST_PAINT_TIMEOUT = 1.0
 #: Responses up to this many bytes are decoded by the waiting thread. That takes a few milliseconds, less than another
 #: thread needs to get the GIL while the first frame is rendered.
@@ -49,14 +49,16 @@ class Prefetch:
         """When the prefetch requests were sent, in seconds since the epoch. The responses may not reflect later events.
         """
         self.shown = threading.Event()
-        """Set by the UI after the first paint.
+        """Set by the UI once it has drawn its first screen.
 
-        Until then, for at most :data:`FIRST_PAINT_TIMEOUT` seconds, requests that were not prefetched wait:
-        handling their responses would compete with the first paint. The wait also ends if a prefetched response is
+        Until then, requests that were not prefetched are held back, because handling their responses would delay that
+        screen. They wait at most :data:`FIRST_PAINT_TIMEOUT` seconds. The wait also ends if a prefetched response is
         missing or invalid.
         """
         self.decoded: dict[str, Any] = {}
-        """Listings already decoded for the first paint, by path, so that they are not decoded twice."""
+        """Responses that were already decoded to draw the first screen, by request path, so that they are not decoded
+        twice.
+        """
         self._responses = responses
         self._lock = threading.Lock()
 
@@ -155,9 +157,11 @@ def get(socket_path: str, defaults: RequestDefaults, path: str, timeout: float) 
 
 
 def read_body(receive: Callable[[int], bytes]) -> bytes:
-    """Reads a response and returns its body. ``receive`` is passed the number of bytes that are certain to follow.
+    """Reads an HTTP response and returns its body.
 
-    Raises ``ValueError`` if the status is not 200, or if the response is incomplete, garbled or too large.
+    ``receive(n)`` must return the next bytes from the socket. ``n`` is the number of bytes known to be outstanding, or
+    0 if that is unknown. Raises ``ValueError`` if the status is not 200, or if the response is incomplete, garbled or
+    too large.
     """
     response, parts, size = ResponseParser(), [], 0
     while not response.complete and (data := receive(response.left)):

@@ -35,7 +35,7 @@ class RequestDefaults:
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     def request(self, method: str, target: str, headers: Mapping[str, str], body: bytes | None = None) -> bytes:
-        """Returns a raw HTTP/1.1 request. Raises ``ValueError`` if a line break would change its meaning."""
+        """Returns a raw HTTP/1.1 request. Raises ``ValueError`` if the path or a header contains a line break."""
         # Streams are parsed as they arrive, so they must not be compressed.
         own = {"Accept-Encoding": "identity"} | ({} if body is None else {"Content-Type": "application/json"})
         fields = {name.title(): text for part in (self.headers, own, headers) for name, text in part.items()}
@@ -61,7 +61,8 @@ def defaults_for(endpoint: str) -> RequestDefaults:
 def api_version(body: bytes) -> str:
     """Returns the API version to use, given the response to ``GET /version``.
 
-    Raises ``BadResponse``, or ``Unsupported`` if there is no version in common.
+    Raises ``BadResponse`` if the response has no version, or ``Unsupported`` if the engine and dnet-tui support no
+    common version.
     """
     newest, oldest = _version_field(body, "ApiVersion"), _version_field(body, "MinAPIVersion")
     if not newest:

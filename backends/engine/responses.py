@@ -46,7 +46,7 @@ def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
     )
 
 
-#: Decoder of each kind's listing, given (body, node ID, current time).
+#: The decoder for each object type's list response. Its arguments are (body, node ID, current time).
 _LISTINGS: dict[Kind, Callable[[bytes, str, float], Sequence[Value]]] = {
     Kind.NODE: lambda body, *_: decode.nodes(body),
     Kind.SERVICE: lambda body, *_: decode.services(body),
@@ -94,7 +94,7 @@ def json_or_text(response: EngineResponse) -> Json:
 
 #: Prefix that gRPC adds to swarmkit's messages.
 _RPC = re.compile(r"\brpc error: code = (\w+) desc = ")
-#: Errors that get our own words: (pattern of the lower-case message, status if it matters, class, message, hint).
+#: Engine errors that we reword: (pattern of the lower-case message, status if it matters, class, message, hint).
 _REWORDED: tuple[tuple[str, int | None, type[ApiError], str, str], ...] = (
     (
         "does not have a leader|lost leader status|no elected cluster leader|raft: no leader",
@@ -153,7 +153,7 @@ def error_message(body: bytes) -> str:
 
 
 def status_error(status: int, message: str) -> BackendError:
-    """Returns the error for an HTTP status of 300 or more and the engine's message."""
+    """Converts an HTTP error status (300 or higher) and the engine's error message to the matching ``BackendError``."""
     text = message.lower()
     for pattern, only_status, kind, summary, hint in _REWORDED:
         if only_status in (None, status) and re.search(pattern, text, re.DOTALL):
@@ -213,7 +213,7 @@ def clock_offset(engine_time: float | None, date: str, sent: float, received: fl
 
 
 #: Error message for a stream that ``is_compressed``.
-COMPRESSED_STREAM = "A proxy in front of the engine compresses its streams, although that was not requested."
+COMPRESSED_STREAM = "A proxy in front of the engine compresses streaming responses, which dnet-tui cannot read."
 
 
 def is_compressed(headers: Mapping[str, str]) -> bool:

@@ -1,10 +1,11 @@
-"""Sends changes, pulls and archive requests with ``docker.APIClient``.
+"""Sends Engine API requests through the Docker SDK (``docker.APIClient``): those that change something, image pulls and
+file copies.
 
 Everything here blocks. Import this module on a worker thread too: importing the SDK takes about 100 ms.
 
-The engine must receive what the docker CLI would send. A method of the SDK is therefore used only if it builds exactly
-that request, which the adapter checks before anything is sent. Other requests use ``APIClient.request``;
-``docs/decisions.md`` lists them with their reasons.
+The engine must receive exactly the request that the docker CLI would send. ``LinkAdapter`` therefore checks the request
+that an SDK method builds before sending it. If it differs, the intended request is sent with the generic
+``APIClient.request`` instead. ``docs/decisions.md`` lists those requests and the reasons.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from backends.engine.paths import unversioned
 from backends.engine.responses import EngineResponse
 from backends.errors import Disconnected
 
-#: The SDK needs a URL, but the link decides where a request goes.
+#: Placeholder URL for the SDK. ``LinkAdapter`` ignores the host and uses dnet-tui's own connection.
 _BASE = "http+docker://localhost"
 
 
@@ -38,10 +39,10 @@ class SdkRequest:
     target: str
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
     body: bytes | Callable[[BinaryIO], None] | None = field(default=None, repr=False)
-    """The content, or a function that writes it."""
+    """The request body, or a function that writes the body to a file object."""
 
 
-#: Sends a request through the link and waits for the response, or only for its head if the body is streamed.
+#: Sends a request to the engine and waits for the response, or only for its headers if the body is streamed.
 Transmit = Callable[[SdkRequest], EngineResponse]
 
 
@@ -60,8 +61,9 @@ def _keywords(body: bytes) -> dict[str, Any]:
     return fields
 
 
-#: Request, without version and query → the SDK's method for it, given (client, object's name, query, body). The session
-#: adds query parameters that a method lacks. ``None`` keeps a method from adding one, such as ``force=False``.
+#: Maps a method and path, without version and query, to a function that calls the matching SDK method. Its arguments
+#: are (client, object name, query, body). The ``requests`` session adds any query parameters that the SDK method does
+#: not support. Passing ``None`` keeps an SDK method from adding a default parameter, such as ``force=False``.
 _METHODS: dict[str, Callable[[Any, str, dict[str, str], Any], object]] = {
     "POST /containers/create": lambda api, _, query, body: api.create_container_from_config(json.loads(body), **query),
     "POST /containers/(.+)/start": lambda api, name, *_: api.start(name),
@@ -102,17 +104,23 @@ _METHODS: dict[str, Callable[[Any, str, dict[str, str], Any], object]] = {
 
 
 class _Differs(Exception):
-    """A method of the SDK built another request than the intended one. Nothing was sent."""
+    """Raised instead of sending a request if a Docker SDK method built a different request from the intended one."""
 
 
 class LinkAdapter(requests.adapters.BaseAdapter):
-    """The SDK's way to the engine, for one request. It refuses to send a second one."""
+    """A ``requests`` adapter that passes the Docker SDK's request to ``transmit``, which sends it over dnet-tui's own
+    connection.
+
+    Each instance sends at most one request.
+    """
 
     def __init__(self, transmit: Transmit) -> None:
         super().__init__()
         self._transmit = transmit
         self.expected: SdkRequest | None = None
-        """If set, any other request raises ``_Differs``."""
+        """The request that the SDK should build. If this is set and the SDK builds a different one, ``send`` raises
+        ``_Differs``.
+        """
         self.sent = False
         self.response: EngineResponse | None = None
         """The engine's response, which most methods of the SDK discard."""
@@ -137,7 +145,7 @@ class LinkAdapter(requests.adapters.BaseAdapter):
 
 
 def _is_same(first: SdkRequest, other: SdkRequest) -> bool:
-    """Compares two requests, except for the order of query parameters and the layout of JSON."""
+    """Returns whether two requests are equal, ignoring headers, the order of query parameters and JSON formatting."""
     lines = [(request.method, sorted(re.split("[?&]", request.target))) for request in (first, other)]
     if lines[0] != lines[1] or first.body == other.body:
         return lines[0] == lines[1]
@@ -149,7 +157,10 @@ def _is_same(first: SdkRequest, other: SdkRequest) -> bool:
 
 
 class _LinkedClient(docker.APIClient):
-    """``APIClient`` without its constructor, which reads docker's configuration files and fails on damaged ones."""
+    """A ``docker.APIClient`` that sends its requests through ``adapter``.
+
+    It skips the base class's constructor, which reads docker's configuration files and fails if they are damaged.
+    """
 
     def __init__(self, api_version: str, adapter: LinkAdapter, headers: Mapping[str, str]) -> None:
         requests.Session.__init__(self)
@@ -162,7 +173,10 @@ class _LinkedClient(docker.APIClient):
 
 
 def perform(request: SdkRequest, api_version: str, transmit: Transmit) -> EngineResponse:
-    """Sends ``request`` at most once. Raises the errors of ``transmit``, or ``Disconnected`` if it is invalid."""
+    """Sends ``request`` through the Docker SDK, without retries, and returns the response.
+
+    Errors raised by ``transmit`` propagate. Raises ``Disconnected`` if the request is invalid and cannot be sent.
+    """
     adapter = LinkAdapter(transmit)
     with _LinkedClient(api_version, adapter, request.headers) as client:
         for attempt, adapter.expected in ((_call_method, request), (_send_as_it_is, None)):

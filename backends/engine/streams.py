@@ -1,6 +1,7 @@
-"""Event, log and stats streams. Each is read by one asyncio task and consumed in batches by another.
+"""Reads the engine's event, log and stats streams. One asyncio task reads each stream, and another consumes it in
+batches.
 
-Large pieces are parsed on a worker thread, so that a flood does not delay keys.
+Large chunks are parsed on a worker thread, so that heavy output does not delay keyboard input.
 """
 
 from __future__ import annotations
@@ -146,7 +147,7 @@ class SampleParser(Parser[Json]):
         self._lines = LineSplitter()
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Json]:
-        """Parses the next bytes of a stats stream; returns one JSON object per complete line.
+        """Parses the next bytes of the stream; returns one JSON value per complete line.
 
         Raises ``BadResponse`` for invalid JSON.
         """
@@ -161,16 +162,16 @@ class SampleParser(Parser[Json]):
 BATCH_INTERVAL = 0.03
 #: Seconds between reads of a continuous event stream: waking up for each event costs more than decoding it.
 READ_INTERVAL = 0.05
-#: The read interval after at least this many bytes were read at once.
+#: A longer read interval in seconds, and the number of bytes per read from which it applies.
 FLOOD_READ_INTERVAL, _FLOOD_BYTES = 0.2, 20_000
-#: Seconds of pauses that are skipped first, so that a short burst is read without delay.
+#: After a quiet period, pauses are skipped until they add up to this many seconds, so a short burst is read at once.
 _BURST_ALLOWANCE = 1.5
-#: Bytes at which the socket buffer may have been full (on Linux it holds at least 33 kB), and the seconds that the
-#: engine then needs to send what it held back.
+#: A read of this many bytes suggests that the socket buffer was full (on Linux it holds at least 33 kB). The next read
+#: then follows after a short delay in seconds, just long enough for the engine to refill the buffer.
 _FULL_BUFFER_BYTES, _REFILL_DELAY = 24_000 if sys.platform == "linux" else 8_000, 0.004
 #: Pieces up to this many bytes are parsed on the event loop, which takes less than a millisecond.
 _MAX_INLINE_BYTES = 8 * 1024
-#: A piece of a log below this many bytes is followed by a pause of so many seconds, so that lines accumulate.
+#: After a read smaller than ``_TRICKLE_BYTES``, pause for ``_TRICKLE_PAUSE`` seconds so that log lines accumulate.
 _TRICKLE_BYTES, _TRICKLE_PAUSE = 1024, 0.005
 #: Maximum queued events: 20 s without a consumer at a thousand events per second.
 EVENT_CAPACITY = 20_000
@@ -262,7 +263,7 @@ class Reader(Generic[_T]):
         self._channel.put(self._parser.finish())
 
     def parse(self, data: bytes) -> Sequence[_T]:
-        """Returns the items that the received bytes complete."""
+        """Parses newly received bytes, and returns the items, such as log lines or events, that are now complete."""
         http = self._response.parser
         body = http.feed(data)
         return self._parser.feed(body, http.ends)

@@ -69,7 +69,10 @@ class LoopCalls:
         self._stopped = False
 
     def run(self, work: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
-        """Blocks until ``work()`` has finished. Raises its error, or ``ConnectionAbortedError`` after ``stop``."""
+        """Runs the coroutine ``work()`` on the event loop, blocks until it finishes, and returns its result.
+
+        The coroutine's exceptions propagate. Raises ``ConnectionAbortedError`` if ``stop`` prevented or cancelled it.
+        """
         finished: Future[asyncio.Task[_T] | None] = Future()
 
         def start() -> None:
@@ -86,7 +89,9 @@ class LoopCalls:
         return task.result()
 
     def stop(self, *, interrupt: bool) -> None:
-        """Refuses further work. With ``interrupt``, also cancels the work in progress. Call it on the event loop."""
+        """Makes later calls to ``run`` fail. With ``interrupt``, also cancels the running coroutine. Call this on the
+        event loop.
+        """
         self._stopped = True
         if interrupt and self._task is not None:
             self._task.cancel()

@@ -1,4 +1,6 @@
-"""Chooses the link for an engine's URL, and offers any link as a local socket, for the docker CLI."""
+"""Creates the right type of connection for a Docker engine's URL, and exposes any connection as a local unix socket
+that the docker CLI can use.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +16,10 @@ from backends.transport.private import PrivateDirectory
 
 
 def transport_for(spec: EndpointSpec) -> NodeLink:
-    """Creates an unopened link for an endpoint that needs no login. Raises ``Unsupported`` for any other scheme.
+    """Creates an unopened connection for a ``unix://`` or ``tcp://`` endpoint. Raises ``Unsupported`` for other
+    schemes.
 
-    Each type of link is imported on first use.
+    Each implementation is imported on first use.
     """
     if spec.scheme == "unix":
         from backends.transport.local import LocalNodeLink
@@ -34,7 +37,11 @@ def transport_for(spec: EndpointSpec) -> NodeLink:
 
 @contextlib.asynccontextmanager
 async def local_socket(link: NodeLink) -> AsyncIterator[str]:
-    """Yields the path of a unix socket that leads to the engine of an open link. Raises ``Unreachable``."""
+    """Yields the path of a local unix socket that connects to the Docker engine behind the open connection ``link``.
+
+    If there is no such socket, as with SSH, a temporary one forwards to the engine. Raises ``Unreachable`` if it cannot
+    be created.
+    """
     if link.socket_path:
         yield link.socket_path
         return

@@ -1,4 +1,4 @@
-"""The link to this machine: its engine's unix socket, and local commands."""
+"""Connects to the Docker engine on this machine through its unix socket, and runs commands locally."""
 
 from __future__ import annotations
 
@@ -38,7 +38,9 @@ _PLAIN = re.compile(r"[\w./@+=,-]+\Z", re.ASCII)
 
 
 class SocketLink(NodeLink):
-    """Base class of links whose engine listens on a unix socket of this machine. ``open`` sets ``socket_path``."""
+    """Base class for connections that reach a Docker engine through a local unix socket. ``open`` must set
+    ``socket_path``.
+    """
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
         try:
@@ -70,9 +72,9 @@ async def _connect(path: str) -> SocketStream:
 
 
 class LocalNodeLink(SocketLink):
-    """Link to the machine that dnet-tui runs on. Each ``open`` checks that the socket accepts connections.
+    """The connection to the machine that dnet-tui runs on. ``open`` checks that the Docker socket accepts connections.
 
-    If the path is too long for a socket address, a shorter symlink in a private directory is used.
+    If the socket's path is too long for a socket address, a shorter symlink in a private directory is used.
     """
 
     is_local = True
@@ -96,7 +98,12 @@ class LocalNodeLink(SocketLink):
         self.socket_path = path
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
-        """The socket may be forwarded from another machine, or mounted into a container that sees little else."""
+        """Returns an error if dnet-tui cannot run commands on, or open connections from, the engine's host; otherwise
+        ``None``.
+
+        A local Docker socket does not guarantee such access. The socket may be forwarded from another machine, or
+        dnet-tui may run in a container that is isolated from the host.
+        """
         needs = HostResource.NETWORK if capability is Capability.TCP else HostResource.PROCESSES
         if hint := own_container.hint(needs):
             return Unreachable(hint)
@@ -191,7 +198,7 @@ def _denied(path: str, original: str) -> PermissionRefused:
         return PermissionRefused(message, hint=hint, original=original)
     if group in groups or not status.st_mode & stat.S_IWGRP or group == "root":
         return PermissionRefused(
-            message, hint=f"{identity} Run dnet-tui as {owner}, or ask its administrator.", original=original
+            message, hint=f"{identity} Run dnet-tui as {owner}, or ask an administrator.", original=original
         )
     if user in _members(status.st_gid):
         hint = f"{user} was added to group {group} after this session started: log in again, or run newgrp {group}."

@@ -16,7 +16,7 @@ from backends.errors import Unreachable
 MAX_SOCKET_PATH = 107
 
 _PREFIX = "dnet-"
-#: Age in seconds below which a folder may still be waiting for its socket.
+#: Directories younger than this many seconds are not removed, since their sockets may not have been created yet.
 _MIN_AGE = 60.0
 
 
@@ -78,7 +78,8 @@ def _remove_dead(folder: os.DirEntry[str]) -> None:
 def _is_dead(path: str) -> bool:
     if not stat.S_ISSOCK(os.lstat(path).st_mode):
         return False
-    # A datagram socket makes no connection, but its error distinguishes a stream listener from no listener.
+    # A datagram socket cannot connect to a stream listener, so it does not disturb one. The connect error still shows
+    # whether anything is listening.
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect(path)

@@ -1,4 +1,4 @@
-"""The link to a node over SSH."""
+"""Connects to a node and its Docker engine over SSH."""
 
 from __future__ import annotations
 
@@ -38,7 +38,9 @@ _NO_CONNECTION = (Unreachable, TimedOut, Disconnected)
 
 
 class SshNodeLink(NodeLink):
-    """Link to a node over SSH. Holds its SSH connection from ``open`` to ``close``."""
+    """Gives access to a node's Docker engine and host over SSH. The SSH connection is held from ``open`` until
+    ``close``.
+    """
 
     access_status: NodeAccessStatus
 
@@ -67,13 +69,15 @@ class SshNodeLink(NodeLink):
         self._access: EngineAccess | None = None
         self._streams: WeakSet[ChannelStream] = WeakSet()
         self._unused: ChannelStream | None = None
-        """The stream with which ``open`` tested the engine's socket. It serves the first request."""
+        """The stream that ``open`` used to test the Docker socket. It is reused for the first API request."""
         self._opening = asyncio.Lock()
         self._was_up = False
         self._has_worked = False
-        """True once the engine has responded. From then on, only a refusal is an obstacle; an outage is not."""
+        """True once the engine has responded. After that, network errors count as temporary outages; only permission
+        errors are reported as something that the user must fix.
+        """
         self._keyless: SshObstacle | None = None
-        """Set if the user has no key, and no target's host key is known."""
+        """The problem to report if the user has no SSH key and the node is not in known_hosts; otherwise ``None``."""
         self._prompt: obstacles.LoginPrompt | None = None
         self.access_status = NodeAccessStatus()
 
@@ -83,12 +87,13 @@ class SshNodeLink(NodeLink):
         return self._link
 
     async def open(self) -> None:
-        """Logs in, and finds out how the engine can be reached on the host.
+        """Logs in over SSH, and finds out how to reach the Docker engine on the host.
 
         Waits for the user to answer any login prompts. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``.
 
         A refused login or host key is remembered. Later calls raise the same error until ``self.allow()`` clears it.
-        Cancelling the call ends the attempt and withdraws its prompt; ``access_status.obstacle`` stays.
+        Cancelling the call aborts the login and closes its prompt, but ``access_status.obstacle`` still says what
+        blocked the login.
         """
         async with self._opening:
             try:
@@ -114,7 +119,10 @@ class SshNodeLink(NodeLink):
         return stream
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
-        """Everything is available once the login has succeeded, even if the engine then refuses the user."""
+        """Returns an error if the SSH login has not succeeded yet; otherwise ``None``.
+
+        After the login, commands and TCP connections work even if the user has no access to the Docker socket.
+        """
         return self._not_connected() if self._link is None else None
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
@@ -150,7 +158,7 @@ class SshNodeLink(NodeLink):
         for target in self.access_status.targets:
             self._pool.allow(target)
         self._resolution, self.sudo = None, self._sudo
-        # Only a new login gets the user's new groups, or the server's new session limit.
+        # A change to the user's groups or to sshd's session limit takes effect only after a new login.
         outdated = self._single_session or isinstance(self.access_status.problem, obstacles.EngineRefused)
         self._update_reach(obstacle=None)
         if self._link is None or self._link.report.phase is not LinkPhase.UP or outdated:
@@ -162,7 +170,7 @@ class SshNodeLink(NodeLink):
                 self._on_prompt(self._prompt)
 
     def forget_route(self) -> None:
-        """Makes the next ``open`` look up the destinations again, since the jump host has changed."""
+        """Makes the next ``open`` look up the node's SSH destinations again. Call it when the jump host changes."""
         self._resolution = None
 
     async def _open(self) -> None:
@@ -198,7 +206,9 @@ class SshNodeLink(NodeLink):
         )
 
     async def _check_keys(self, targets: tuple[SshTarget, ...]) -> None:
-        """Finds out, without using the network, whether the user lacks both a key and the host's key."""
+        """Sets ``_keyless`` if the user has no SSH key and none of ``targets`` is in known_hosts. Does not use the
+        network.
+        """
         await library.load()
         keyless = None
         if not any(self._pool.known_hosts.lists(target) for target in targets):
@@ -260,9 +270,9 @@ class SshNodeLink(NodeLink):
         raise first_error or Unreachable(f"{self._endpoint} cannot be reached.")
 
     async def _log_in(self, target: SshTarget, dead: set[str], *, ask_host_key: bool) -> SshLink:
-        """Connects to one destination, and shows the progress, such as a pending prompt, as this node's status.
+        """Connects to one SSH destination, and publishes the progress, such as a pending prompt, in ``access_status``.
 
-        If there is no connection, the destination's addresses are added to ``dead``.
+        If the destination is unreachable, its IP addresses are added to ``dead`` so that the caller can skip them.
         """
         async with contextlib.AsyncExitStack() as stack:
             link = await stack.enter_async_context(self._pool.lease(target))
@@ -275,7 +285,7 @@ class SshNodeLink(NodeLink):
             unsubscribe = link.on_change(follow)
             try:
                 if link.prompt is not None:
-                    follow()  # the connection is shared, and already waits
+                    follow()  # the connection is shared, and is already waiting at a prompt
                 await link.connect(ask_host_key=ask_host_key)
             except _NO_CONNECTION:
                 dead.update(link.addresses)
@@ -358,7 +368,7 @@ class SshNodeLink(NodeLink):
 def _single_session_error(link: SshLink) -> Unreachable:
     host = link.target.host
     return Unreachable(
-        f"The login at {host} works, but its sshd forwards no socket and allows only one session.",
+        f"The login at {host} works, but its sshd does not forward sockets and allows only one session.",
         hint=(
             "In its sshd_config, set MaxSessions to 2 or more, "
             "or enable AllowStreamLocalForwarding and AllowTcpForwarding."
@@ -367,7 +377,7 @@ def _single_session_error(link: SshLink) -> Unreachable:
 
 
 def link_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshNodeLink:
-    """Creates an unopened link for an ``ssh://`` endpoint."""
+    """Creates an unopened connection for an ``ssh://`` Docker endpoint."""
     parts = urlsplit(spec.url)
 
     async def resolve() -> Resolution:

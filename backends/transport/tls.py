@@ -1,4 +1,4 @@
-"""The link to a Docker engine over TCP, with or without TLS."""
+"""Connects to a Docker engine over TCP, with or without TLS."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _CONNECT_TIMEOUT = 10.0
 
 
 class TcpNodeLink(NodeLink):
-    """Link to an engine at a ``tcp://`` endpoint, with or without TLS. It cannot reach the engine's host."""
+    """A connection to the Docker API at a ``tcp://`` endpoint, with or without TLS. It cannot run host commands."""
 
     def __init__(self, spec: EndpointSpec) -> None:
         self.spec, self.endpoint = spec, spec.url
@@ -64,7 +64,7 @@ class TcpNodeLink(NodeLink):
                     pipe.close()
         except (OSError, ssl.SSLError, TimeoutError) as error:
             if connected and self._context is not None and isinstance(error, ConnectionError):
-                # The alert with the reason may be lost, since the server closes with our ping unread.
+                # The TLS alert with the reason may be lost, since the server closes without reading our request.
                 raise refused_certificate(self.spec, "it closed the connection after the handshake") from error
             raise explain(self.spec, error) from error
         if b"HTTP request to an HTTPS server" in response:
@@ -83,7 +83,9 @@ class TcpNodeLink(NodeLink):
 
 
 async def _connect_tcp(host: str, port: int | None) -> socket.socket:
-    """Connects to the first address of ``host`` that accepts. Raises the ``OSError`` of the last one."""
+    """Tries each IP address of ``host``, and returns the first socket that connects. If all fail, raises the last
+    ``OSError``.
+    """
     loop, failure = asyncio.get_running_loop(), OSError(f"{host} has no address")
     for family, kind, protocol, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):
         try:
@@ -104,7 +106,7 @@ async def _connect_tcp(host: str, port: int | None) -> socket.socket:
     raise failure
 
 
-#: The self-contained build's OpenSSL looks for the system's certificates where Debian has them.
+#: The CA bundle on Red Hat systems. The OpenSSL in dnet-tui's self-contained build looks only in Debian's location.
 _RED_HAT_ROOTS = "/etc/pki/tls/certs/ca-bundle.crt"
 
 
@@ -122,7 +124,7 @@ def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
             # Python 3.13 requires extensions that certificates made by Docker's own guide lack.
             context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if material.cert is not None and material.key is not None:
-            # A fixed empty password: else OpenSSL would ask for an encrypted key's at the terminal, over the screen.
+            # Pass an empty password. Otherwise, for an encrypted key, OpenSSL would prompt on top of the UI.
             context.load_cert_chain(material.cert, material.key, password=lambda: b"")
     except (OSError, ssl.SSLError) as error:
         names = ", ".join(str(p) for p in (material.ca, material.cert, material.key) if p is not None)

@@ -35,7 +35,9 @@ class Status(NamedTuple):
     """Age, health and exit code, parsed from a container's status text such as ``Up 2 days (healthy)``."""
 
     age: float | None = None
-    """Seconds since the container entered its state, to the precision of the text."""
+    """Seconds since the container entered its current state. Approximate, since the status text is rounded, as in ``2
+    days``.
+    """
     health: str = ""
     exit_code: int | None = None
 
@@ -159,7 +161,7 @@ def _ports(entries: list[_ContainerPortWire], share: Callable[[str], str]) -> tu
 
 
 def _created_only(container: _ContainerWire) -> float | None:
-    """Returns the time of creation of a container that was never started."""
+    """Returns the container's creation time if it was never started; otherwise ``None``."""
     return float(container.Created) if container.State == "created" and container.Created else None
 
 
@@ -169,7 +171,7 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
     Ages such as ``Up 2 days`` are converted to timestamps using ``now`` (seconds since the epoch). Raises
     ``BadResponse`` if ``data`` is not a list.
     """
-    share = cache(str)  # equal texts become one object; msgspec does that for the keys of labels
+    share = cache(str)  # interns strings to save memory; msgspec already does that for label keys
     status, state = cache(parse), cache(str.lower)
     result = []
     for c in _CONTAINERS.decode(data):
@@ -179,7 +181,7 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
         health = parsed.health
         if c.Health is not None:  # since API 1.52
             health = c.Health.Status if c.Health.Status in _HEALTHS else ""
-        # At most 15 keywords: Python passes more through a dict, which costs a fifth of the total time.
+        # Pass at most 15 keyword arguments. With more, Python builds a dict, which costs a fifth of the decoding time.
         container = Container(
             id=c.Id,
             name=container_name(c.Names),

@@ -24,12 +24,12 @@ class _EventWire(Wire):
 
 
 _EVENT = ObjectDecoder(_EventWire)
-#: Maximum number of remembered actions per stream, and maximum length of one.
+#: Maximum number of redacted exec actions cached per stream, and the maximum length of a cached action.
 _MAX_KNOWN = _MAX_KNOWN_LENGTH = 1024
 
 
 def _action(action: str, known: dict[int, str]) -> str:
-    """Redacts the command line that the action of an exec event contains."""
+    """Redacts secrets in an event's action, such as ``exec_start: mysql -pSECRET``. ``known`` caches the results."""
     if not action.startswith("exec_"):
         return action
     if len(action) > _MAX_KNOWN_LENGTH:
@@ -62,8 +62,9 @@ def events(data: bytes, node_id: str, known: dict[int, str] | None = None) -> li
 
     ``data`` must not end in a partial line. Raises ``BadResponse`` for a malformed line.
 
-    Pass the same ``known`` for all parts of a stream: redacting costs many times more than decoding an event, and
-    health checks repeat the same few commands. It maps an action's hash to the redacted action, so it keeps no secret.
+    Secrets in the command lines of exec events are redacted. That is slow, and health checks repeat the same few
+    commands, so ``known`` caches the results. Pass the same dict in every call for one stream. Its keys are hashes, so
+    it stores no secrets.
     """
     known = {} if known is None else known
     return [_event(e, node_id, known) for e in _EVENT.decode_lines(data) if e.Type]

@@ -1,4 +1,4 @@
-"""Times as Go's ``encoding/json`` writes them: RFC 3339 with up to nine digits of fraction."""
+"""Parses and formats the Engine API's timestamps: RFC 3339 with up to nine fractional digits."""
 
 from __future__ import annotations
 
@@ -28,6 +28,6 @@ def utc_offset(text: str) -> float:
 
 
 def render(seconds: float) -> str:
-    """Formats a time as Docker does: UTC, with a fraction and ``Z``."""
+    """Formats seconds since the epoch as a Docker timestamp, such as ``2024-05-01T10:00:00.500000000Z``."""
     utc_time = datetime.fromtimestamp(seconds, UTC)
     return utc_time.strftime("%Y-%m-%dT%H:%M:%S.") + f"{utc_time.microsecond:06d}000Z"

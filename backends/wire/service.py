@@ -150,7 +150,7 @@ def _service(s: api.ServiceWire) -> Service:
         has_counts=counts is not None,
         labels=spec.Labels or {},
         container_labels=container.Labels or {},
-        # Only Endpoint has the ports that the engine chose itself; it is empty until a leader has done so
+        # Only Endpoint has automatically assigned ports. It is empty until the leader has allocated them.
         ports=_ports(endpoint.Ports or endpoint_spec.Ports),
         endpoint_mode=endpoint_spec.Mode or "vip",
         virtual_ips=tuple(

@@ -84,8 +84,8 @@ def volumes(data: bytes, node_id: str) -> list[Volume]:
 def images(data: bytes, node_id: str) -> list[Image]:
     """Decodes the images of one node (``GET /images/json?all=true``); raises ``BadResponse`` if malformed.
 
-    Intermediate images, which ``docker images`` hides, appear only in the ``ancestors`` of other images.
-    The empty images of helper containers are left out, like the containers that use them.
+    Intermediate images, which ``docker images`` hides, appear only in the ``ancestors`` of other images. The empty
+    images that dnet-tui imports for its own temporary containers are left out.
     """
     listed = [i for i in _IMAGES.decode(data) if i.Id and not _is_helper(i)]
     parents = {i.Id: i.ParentId for i in listed}

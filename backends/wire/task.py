@@ -82,14 +82,15 @@ _NONE = Resources()
 
 
 def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
-    """Decodes a list of tasks, including ended ones. Those of relay services are left out, unless ``with_relays``.
+    """Decodes a list of tasks, including finished ones. Raises ``BadResponse`` if ``data`` is not a list.
 
-    Raises ``BadResponse`` if ``data`` is not a list.
+    Tasks of the temporary services that dnet-tui starts to reach nodes without SSH are left out, unless ``with_relays``
+    is set.
 
     A task may have no service: Swarm creates one for each standalone container on an overlay network. The engine lists
     such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
     """
-    share = cache(str)  # equal texts become one object: ten thousand tasks repeat a few hundred images and nodes
+    share = cache(str)  # interns strings to save memory: 10,000 tasks repeat a few hundred images and nodes
     result = []
     shared: dict[Resources, Resources] = {_NONE: _NONE}
     for t in _TASKS.decode(data):
@@ -122,7 +123,7 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
                 message=share(status.Message),
                 error=share(status.Err),
                 container_id=container_id,
-                # Go's zero may also mean "still running", unless the task is over
+                # A running task also reports ExitCode 0, so use it only once the task has ended.
                 exit_code=container.ExitCode if container and container.ContainerID and status.State in ENDED else None,
                 pid=container.PID if container else 0,
                 image=share(image),
