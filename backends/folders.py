@@ -21,9 +21,9 @@ def home(environ: Mapping[str, str] | None = None) -> str:
     Uses ``HOME`` if it is an absolute path. Otherwise, as in a systemd unit, falls back to the password database, then
     to ``/``.
     """
-    named = (os.environ if environ is None else environ).get("HOME", "")
-    if os.path.isabs(named):
-        return named
+    configured = (os.environ if environ is None else environ).get("HOME", "")
+    if os.path.isabs(configured):
+        return configured
     import pwd
 
     try:
@@ -41,14 +41,14 @@ def expand(path: str, environ: Mapping[str, str] | None = None) -> str:
 
 def abbreviate(path: str) -> str:
     """Replaces the home directory in a path with ``~``."""
-    own = home()
-    return f"~{path[len(own) :]}" if own != "/" and path.startswith(f"{own}/") else path
+    home_dir = home()
+    return f"~{path[len(home_dir) :]}" if home_dir != "/" and path.startswith(f"{home_dir}/") else path
 
 
 def config_file(environ: Mapping[str, str] | None = None) -> str:
     """Returns the configuration file: ``DNET_TUI_CONFIG``, else ``dnet-tui/config.toml`` in ``XDG_CONFIG_HOME``."""
-    named = (os.environ if environ is None else environ).get("DNET_TUI_CONFIG", "")
-    return expand(named, environ) or os.path.join(_folder("XDG_CONFIG_HOME", ".config", environ), "config.toml")
+    configured = (os.environ if environ is None else environ).get("DNET_TUI_CONFIG", "")
+    return expand(configured, environ) or os.path.join(_folder("XDG_CONFIG_HOME", ".config", environ), "config.toml")
 
 
 def state(environ: Mapping[str, str] | None = None) -> str:
@@ -84,9 +84,9 @@ def make_private(path: str) -> bool:
 
 
 def _folder(variable: str, default: str, environ: Mapping[str, str] | None) -> str:
-    named = (os.environ if environ is None else environ).get(variable, "")
+    configured = (os.environ if environ is None else environ).get(variable, "")
     # The XDG specification requires relative paths to be ignored.
-    return os.path.join(named if os.path.isabs(named) else os.path.join(home(environ), default), _APP_NAME)
+    return os.path.join(configured if os.path.isabs(configured) else os.path.join(home(environ), default), _APP_NAME)
 
 
 def write_private(path: str | os.PathLike[str], text: str) -> None:

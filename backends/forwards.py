@@ -439,7 +439,10 @@ class Forwards:
         try:
             pipe = await dialer.dial()
             await relay(
-                _CountingPipe(reader, writer, lambda sent, got: self._add_counts(id, sent=sent, received=got)), pipe
+                _CountingPipe(
+                    reader, writer, lambda sent, received: self._add_counts(id, sent=sent, received=received)
+                ),
+                pipe,
             )
         except BackendError as error:
             problem = f"{error} {error.hint}".strip()
@@ -496,7 +499,7 @@ async def container_at(cluster: Cluster, key: Key) -> Container:
     if container is None and task is not None and task.container_id:
         engine = await cluster.engine_at(task.node_id)
         listed = await engine.list(Kind.CONTAINER, {"id": [task.container_id]})
-        container = next((one for one in listed if isinstance(one, Container)), None)
+        container = next((item for item in listed if isinstance(item, Container)), None)
     if container is None:
         raise NotFound("The container no longer exists.", status=404)
     return container

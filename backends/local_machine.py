@@ -150,10 +150,10 @@ _READ_SIZE = 65536
 def login_shell() -> str:
     """Returns the current user's login shell."""
     try:
-        named = pwd.getpwuid(os.getuid()).pw_shell
+        passwd_shell = pwd.getpwuid(os.getuid()).pw_shell
     except KeyError:
-        named = ""
-    candidates = (path for path in (os.environ.get("SHELL", ""), named) if path and os.access(path, os.X_OK))
+        passwd_shell = ""
+    candidates = (path for path in (os.environ.get("SHELL", ""), passwd_shell) if path and os.access(path, os.X_OK))
     return next(candidates, "/bin/sh")
 
 

@@ -107,7 +107,7 @@ class Machines:
             resolution = await self._resolve(self.resolver, current, twin)
             if quiet:
                 quiet = False  # a retry that the user asks for may prompt
-                return replace(resolution, targets=tuple(replace(one, batch=True) for one in resolution.targets))
+                return replace(resolution, targets=tuple(replace(target, batch=True) for target in resolution.targets))
             return resolution
 
         return self._link(

@@ -69,8 +69,10 @@ async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, k
 
     others = sorted((n for n in snapshot.nodes.values() if n.id != snapshot.node_id), key=lambda node: node.name)
     responses = dict(zip((n.id for n in others), await asyncio.gather(*map(query_node, others)), strict=True))
-    by_node = {snapshot.node_id: primary} | {i: a for i, a in responses.items() if not isinstance(a, str)}
-    missing = tuple((n.name, a) for n in others if isinstance(a := responses[n.id], str))
+    by_node = {snapshot.node_id: primary} | {
+        i: result for i, result in responses.items() if not isinstance(result, str)
+    }
+    missing = tuple((n.name, result) for n in others if isinstance(result := responses[n.id], str))
     return Survey(_merged(snapshot, by_node), frozenset(by_node), missing)
 
 
@@ -91,8 +93,8 @@ async def _query(engine: Engine, node_id: str, network: str, kinds: Sequence[Kin
     by_kind: dict[Kind, Sequence[Value]] = {}
     for kind in kinds:
         by_kind[kind] = [_with_node_id(value, node_id) for value in await engine.list(kind)]
-    networks = [one for one in by_kind[Kind.NETWORK] if isinstance(one, Network)]
-    if network and any(one.id == network for one in networks):
+    networks = [item for item in by_kind[Kind.NETWORK] if isinstance(item, Network)]
+    if network and any(item.id == network for item in networks):
         inspected = await engine.network(network)
         by_kind[Kind.NETWORK] = [inspected if n.id == network else n for n in networks]
     return by_kind
@@ -109,8 +111,10 @@ def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Val
     containers = {i: c for i, c in snapshot.containers.items() if c.node_id not in by_node}
     networks = {i: n for i, n in snapshot.networks.items() if not n.is_swarm and n.node_id not in by_node}
     services, tasks = dict(snapshot.services), dict(snapshot.tasks)
-    images = {i: one for i, one in snapshot.images.items() if Kind.IMAGE not in by_node.get(one.node_id, ())}
-    volumes = {i: one for i, one in snapshot.volumes.items() if Kind.VOLUME not in by_node.get(one.node_id, ())}
+    images = {i: image for i, image in snapshot.images.items() if Kind.IMAGE not in by_node.get(image.node_id, ())}
+    volumes = {
+        i: volume for i, volume in snapshot.volumes.items() if Kind.VOLUME not in by_node.get(volume.node_id, ())
+    }
     for node_id, lists in by_node.items():
         is_primary = node_id == snapshot.node_id
         for network in lists.get(Kind.NETWORK, ()):

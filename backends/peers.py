@@ -68,9 +68,9 @@ def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
     ):
         kernel.send(header + request)
         # The header, and struct inet_diag_msg.
-        kind, its_ports, uid, inode = struct.unpack_from("=4xH10x4x4s56xII", kernel.recv(8192, socket.MSG_DONTWAIT))
+        kind, socket_ports, uid, inode = struct.unpack_from("=4xH10x4x4s56xII", kernel.recv(8192, socket.MSG_DONTWAIT))
         # Without such a connection the kernel returns a listener on that port, if there is one.
-        if kind == _SOCK_DIAG_BY_FAMILY and its_ports == ports:
+        if kind == _SOCK_DIAG_BY_FAMILY and socket_ports == ports:
             return uid, inode
     return None
 

@@ -70,8 +70,8 @@ def parse_routes(files: Mapping[str, str]) -> RouteTable:
     ipv4, default_interface = _routes4(files.get("route", ""))
     ipv6 = _routes6(files.get("ipv6_route", ""))
     routes = tuple(dict.fromkeys([*ipv4, *ipv6]))
-    addresses = [*_LOCAL.findall(files.get("fib_trie", "")), *(str(one.ip) for _, one in _addresses6(files))]
-    own = tuple(one for one in dict.fromkeys(addresses) if not ip_address(one).is_loopback)
+    addresses = [*_LOCAL.findall(files.get("fib_trie", "")), *(str(address.ip) for _, address in _addresses6(files))]
+    own = tuple(address for address in dict.fromkeys(addresses) if not ip_address(address).is_loopback)
     return RouteTable(routes, _interfaces(files, routes), default_interface, own)
 
 

@@ -117,7 +117,7 @@ async def run_checks(
     """
     marker, results, sent_at = f"dnet{secrets.token_hex(4)}", dict[PortCheck, str](), dict[str, float]()
     unsent: dict[PortCheck, str] = {}
-    ordered_at: dict[str, float] = {}
+    requested_at: dict[str, float] = {}
     """When each packet's source node was first asked to send it, keyed by the packet's payload."""
     skipped = {check: "its address is unknown" for check in checks if not addresses[check[1]]}
     connecting, sending, receiving = (dict[str, list[PortCheck]]() for _ in range(3))
@@ -135,27 +135,33 @@ async def run_checks(
     def text(check: PortCheck) -> str:
         return f"{marker} {check[0]} {check[2]}"
 
-    async def connect(node: str, own: list[PortCheck]) -> None:
-        connected = await testers[node].connect(list(map(destination, own)), limit)
-        by_destination = {(one.host, one.port): one.result for one in connected}
-        for check in own:
+    async def connect(node: str, node_checks: list[PortCheck]) -> None:
+        connected = await testers[node].connect(list(map(destination, node_checks)), limit)
+        by_destination = {(attempt.host, attempt.port): attempt.result for attempt in connected}
+        for check in node_checks:
             if result := by_destination.get(destination(check)):
                 results[check] = {"open": "ok", "timed out": "lost"}.get(result, result)
 
-    async def send(node: str, own: list[PortCheck]) -> None:
+    async def send(node: str, node_checks: list[PortCheck]) -> None:
         await asyncio.gather(*(event.wait() for event in started.values()))
-        packets, copies = [(*destination(check), text(check)) for check in own], 3 if retry else 1
-        ordered_at.update(dict.fromkeys(map(text, own), time.monotonic()))
+        packets, copies = [(*destination(check), text(check)) for check in node_checks], 3 if retry else 1
+        requested_at.update(dict.fromkeys(map(text, node_checks), time.monotonic()))
         for attempt, batch in enumerate([packets * copies] if slow else [packets] * copies):
             await asyncio.sleep(PACKET_TIMEOUT / 4 if attempt else 0)
             problems = await testers[node].send(batch)
             sent_at[node] = time.monotonic()
-        unsent.update((check, problem) for check, problem in zip(own, problems, strict=False) if problem)
+        unsent.update((check, problem) for check, problem in zip(node_checks, problems, strict=False) if problem)
 
-    async def receive(node: str, own: list[PortCheck]) -> None:
-        ports = sorted({destination(check)[1] for check in own})
+    async def receive(node: str, node_checks: list[PortCheck]) -> None:
+        ports = sorted({destination(check)[1] for check in node_checks})
         seconds = max(limit, PACKET_TIMEOUT * (2 if retry else 1))
-        values: dict[str, object] = {"port": 0, "ports": ports, "marker": marker, "marks": len(own), "limit": seconds}
+        values: dict[str, object] = {
+            "port": 0,
+            "ports": ports,
+            "marker": marker,
+            "marks": len(node_checks),
+            "limit": seconds,
+        }
         began = time.monotonic()
         """The earliest time at which the node could have started capturing packets."""
 
@@ -170,9 +176,9 @@ async def run_checks(
             # A report that lists a packet was written after we asked for that packet to be sent. This gives a later,
             # more accurate start time for the capture. Otherwise the node would have to keep capturing for as long
             # again as its capture took to start.
-            orders = (ordered_at.get(payload, -math.inf) for _, _, _, payload, _ in seen.packets)
-            began = max(began, max(orders, default=-math.inf) - seen.seconds)
-            return all(check in skipped or is_decided(check, seen) for check in own)
+            request_times = (requested_at.get(payload, -math.inf) for _, _, _, payload, _ in seen.packets)
+            began = max(began, max(request_times, default=-math.inf) - seen.seconds)
+            return all(check in skipped or is_decided(check, seen) for check in node_checks)
 
         if slow:
             values |= {"limit": SLOW_LISTEN, "interval": _REPORT_INTERVAL, "until": is_complete}
@@ -180,7 +186,7 @@ async def run_checks(
             seen = await testers[node].request(responses.SniffResult, "sniff", started=started[node], **values)
         finally:
             started[node].set()
-        for check in own:
+        for check in node_checks:
             stages = {stage for stage, _, _, payload, _ in seen.packets if payload == text(check)}
             if "passed" in stages:
                 results[check] = "ok"
@@ -191,13 +197,17 @@ async def run_checks(
             else:
                 skipped.setdefault(check, "a node responded too slowly")
 
-    async def run(step: Callable[[str, list[PortCheck]], Awaitable[None]], node: str, own: list[PortCheck]) -> None:
+    async def run(
+        step: Callable[[str, list[PortCheck]], Awaitable[None]], node: str, node_checks: list[PortCheck]
+    ) -> None:
         try:
-            await step(node, own)
+            await step(node, node_checks)
         except BackendError as error:
-            skipped.update(dict.fromkeys(own, str(error).rstrip(".")))
+            skipped.update(dict.fromkeys(node_checks, str(error).rstrip(".")))
 
     steps = ((receive, receiving), (send, sending), (connect, connecting))
-    await asyncio.gather(*(run(step, node, own) for step, by_node in steps for node, own in by_node.items()))
+    await asyncio.gather(
+        *(run(step, node, node_checks) for step, by_node in steps for node, node_checks in by_node.items())
+    )
     results |= unsent
     return {check: results[check] for check in checks if check in results}, skipped

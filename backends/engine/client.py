@@ -289,7 +289,7 @@ class SdkEngine:
         path = f"/containers/{paths.segment(container_id)}/stats"
         response = await self._open(path, {"stream": "1"}, self._timeouts.stream)
         async with self._stream(
-            "statistics", response, SampleParser(), lambda got, _: got[-1], STATS_CAPACITY
+            "statistics", response, SampleParser(), lambda samples, _: samples[-1], STATS_CAPACITY
         ) as newest:
             yield newest
 
