@@ -165,7 +165,7 @@ def _blocked_port_fault(
     name = f"{listing(kinds)} {number}" if protocol else "ESP (IP protocol 50)"
     return NetworkFault(
         cause,
-        f"{name} from {a} {'does not reach' if protocol or len(kinds) < 2 else 'do not reach'} {b}: {effect}.",
+        f"{name} from {a} {'does not reach' if not protocol or len(kinds) < 2 else 'do not reach'} {b}: {effect}.",
         _where(view, source, target),
         "",
         b if target else "each of them",

@@ -89,7 +89,8 @@ def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[st
     if sign not in ("=", "!="):
         bound = rank(value)
         if bound is None:
-            return lambda line: typed in line, f"{value} is not a number; searching for {typed} as text"
+            expected = "a log level" if rank is _rank else "a number"
+            return lambda line: typed in line, f"{value} is not {expected}; searching for {typed} as text"
 
         def compares(line: str) -> bool:
             actual = read(line)

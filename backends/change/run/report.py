@@ -126,9 +126,8 @@ def target_label(request: Request) -> str:
 
 
 def _seconds(seconds: float) -> str:
-    if seconds < 60:
-        return f"{max(0, round(seconds))} s"
-    return f"{int(seconds) // 60} min {round(seconds) % 60} s"
+    minutes, rest = divmod(max(0, round(seconds)), 60)
+    return f"{minutes} min {rest} s" if minutes else f"{rest} s"
 
 
 def done_text(compiled: Compiled) -> str:

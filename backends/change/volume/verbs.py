@@ -118,9 +118,8 @@ def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckConte
             yield error(message, "VOLUME", "remove the containers first")
         services = [service.name for service in relations(snapshot).users(volume.key).services]
         if services:
-            yield warning(
-                f"{listing(services)} mounts {name}: the next task on this node gets an empty volume.", "VOLUME"
-            )
+            users = f"{listing(services)} {'mounts' if len(services) == 1 else 'mount'}"
+            yield warning(f"{users} {name}: the next task on this node gets an empty volume.", "VOLUME")
 
 
 def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
