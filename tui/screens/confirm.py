@@ -13,17 +13,18 @@ from tui.text.symbols import sym
 
 
 class ConfirmDialog(Dialog):
-    """Dialog with a Cancel button, which comes first, and a confirm button. It passes the choice to ``answer``.
+    """Dialog with a Cancel button and a confirm button. It calls ``answer(True)`` if the user confirms, and
+    ``answer(False)`` if they cancel.
 
-    If ``word`` is given, such as a service's name, the user must type it first. Pasting is ignored, so that
-    confirmation is deliberate.
+    If ``word`` is given, such as a service's name, the user must type that word before they can confirm. Pasting is
+    ignored, so that confirmation is deliberate.
     """
 
     docked = False
     border_color = "warn"
     status = "not applied yet"
     reason = "PRODUCTION"
-    """Why the word must be typed."""
+    """The badge beside the input field that says why the user must type a word to confirm, such as ``NO QUORUM``."""
 
     def __init__(self, ui: PageUi, answer: Callable[[bool], None], word: str | None = None) -> None:
         self._ui, self._answer, self._word = ui, answer, word

@@ -1,4 +1,6 @@
-"""Runs a user-defined command from the config file. The UI resumes when it exits and Enter is pressed."""
+"""Runs a user-defined command from the config file in the terminal. The UI resumes after the command has exited and the
+user has pressed Enter.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ RUN_AND_WAIT = (
 
 
 class TerminalUi(PageUi, Suspendable, Protocol):
-    """For code that hands the terminal to another program."""
+    """The app's interface for code that suspends the UI to run another program, such as an editor, in the terminal."""
 
 
 async def run_custom_command(ui: TerminalUi, key: Key, name: str) -> None:

@@ -30,13 +30,13 @@ FULL_SCREEN_BELOW = 120
 
 
 class OverlayUi(Protocol):
-    """What the widgets that are drawn over the page use of their workspace."""
+    """The parts of the app that dialogs and pop-up panes use, such as the screen size and the footer."""
 
     session: Session
     input_guard: InputGuard
     dialog: DialogWidget
     ctx: RenderContext
-    """The state that was last drawn."""
+    """The cluster state and display settings with which the screen was last drawn."""
 
     @property
     def on_screen(self) -> bool: ...
@@ -70,11 +70,13 @@ class Dialog:
     """
 
     docked = True
-    """Whether the dialog covers the detail pane and leaves the list usable. Otherwise it is centred."""
+    """Whether the dialog is placed at the right, over the detail pane, so that the list beside it stays usable. If
+    false, the dialog is centred.
+    """
     border_color = "accent"
     """Border colour."""
     fields = 0
-    """Number of fields before the buttons."""
+    """Number of input fields. They come before the buttons in the tab order."""
     width = WIDTH
     """Maximum width in cells when centred."""
     cursor = -1
@@ -89,7 +91,9 @@ class Dialog:
     names_cluster = True
     """Whether the cluster's name follows the title, so that the user sees which cluster they are about to change."""
     status = ""
-    """The text that ``note`` returns, for a dialog in which it is fixed."""
+    """Fixed text for the right end of the top border, such as ``not applied yet``. Override ``note`` for text that
+    changes.
+    """
     at = 0
 
     @property
@@ -133,7 +137,8 @@ class Dialog:
     def on_button(self, act: str) -> None:
         """Handles a button press. ``act`` is the button's ID, such as ``cancel``.
 
-        The Escape key counts as pressing ``cancel``. So does replacing a prompt with another.
+        Also called with ``cancel`` when the user presses Escape, and when an inline prompt is replaced by another
+        prompt.
         """
 
     def intercept_key(self, key: str, character: str | None) -> bool:
@@ -204,12 +209,15 @@ def handle_key(
         case _:
             confirms = f"y: {dialog.confirm_label}; n or esc: cancel"
             ui.hint(confirms if dialog.yes else "nothing to confirm here; n or esc closes")
-            # The user is typing for something else, and a "y" may follow.
+            # The user is probably typing text meant for something else. A "y" in it must not confirm this dialog.
             guard.interrupt()
 
 
 def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span) -> Line:
-    """Renders a dialog's title and its cluster's name in at most ``cells``. A long title never displaces the name."""
+    """Renders a dialog's title followed by the cluster's name, at most ``cells`` columns wide.
+
+    If both do not fit, the title is truncated, so that the cluster's name stays visible.
+    """
     cluster: Line = ()
     if dialog.names_cluster:
         style = {"production": "strong on_prodbg bold", "staging": "strong on_stagebg bold"}.get(ui.session.mark)

@@ -33,9 +33,10 @@ async def prepare_node_access(
 ) -> bool:
     """Gets root access to nodes, asking the user first if a privileged container is needed.
 
-    ``True`` means "go ahead". It does not promise that every node is accessible.
+    Returns ``False`` if the user cancels. ``True`` means that the caller may proceed, but some nodes may still be
+    inaccessible.
     """
-    # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
+    # Tie the consent dialog to the page that is open now, not to the previous page, where the user pressed the key.
     ui.prompts.set_origin()
     cluster, nodes = ui.cluster, tuple(node_ids)
     if not await ui.prompts.reach(nodes, optional=optional):

@@ -18,7 +18,9 @@ from tui.widgets.log import LogView
 
 
 class ReplicaLog(Protocol):
-    """The page of a log that merges several replicas."""
+    """The interface of a log page that shows the merged logs of several replicas, as needed by the dialog that selects
+    replicas.
+    """
 
     view: LogView
 

@@ -1,4 +1,4 @@
-"""Confirmation before a copy or an edit overwrites files."""
+"""Asks the user for confirmation before copying or editing a file overwrites a file in a container."""
 
 from __future__ import annotations
 

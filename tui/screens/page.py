@@ -49,12 +49,15 @@ class Page(PlannedWidget):
     """The current sizes of the screen's panes, set by :meth:`adapt`."""
 
     ui: PageUi
-    """The page's workspace, through which it reaches its cluster and the rest of the UI. Set before mounting."""
+    """The page's interface to the rest of the app, such as the cluster connection, navigation and dialogs. Set before
+    the page is mounted.
+    """
 
     ready = False
     """Whether the page is mounted, so that its methods may be called."""
     on_screen = False
-    """For a page in the dock, whether its tab is visible."""
+    """Whether the page is currently visible. Used only for pages that are tabs in the dock (the shell and log panes).
+    """
     filterable = False
     """Whether the page can be filtered or searched with the ``/`` key."""
     searches = False
@@ -71,7 +74,7 @@ class Page(PlannedWidget):
         self._acts: dict[str, Callable[[], object]] = {}
 
     def on_mount(self) -> None:
-        """Tells the workspace that this page is ready to be shown.
+        """Marks the page as ready to be shown, and calls the ``when_mounted`` callback.
 
         A subclass that defines ``on_mount`` need not call ``super()``: Textual calls both methods.
         """
@@ -85,7 +88,7 @@ class Page(PlannedWidget):
         self.location = location
 
     def frame(self, frame: Frame) -> None:
-        """Applies a new cluster state. Called only while the page is visible."""
+        """Updates the page after the cluster's state has changed. Called only while the page is visible."""
 
     def tick(self, now: float) -> bool:
         """Updates time-dependent content, such as ages. Returns whether anything was redrawn."""
@@ -101,7 +104,7 @@ class Page(PlannedWidget):
     # Called by the dock
 
     def show_focus(self, focused: bool) -> None:
-        """Shows in the title bars whether this page has the keyboard."""
+        """Dims the page's title bars if the page does not have the keyboard focus, and restores them if it does."""
         for child in self.children:
             if isinstance(child, TitleRule):
                 child.show(dimmed=not focused)
@@ -111,12 +114,19 @@ class Page(PlannedWidget):
         return self._tab_name or self.location.view
 
     def name_tab(self, ctx: RenderContext) -> None:
-        """Stores the name of the page's tab, so that it outlives the object that the page shows."""
+        """Computes and stores the label of the page's tab, such as ``logs web``.
+
+        It is stored so that the tab keeps its label after the Docker object, here ``web``, has been removed.
+        """
         names = [short_name(ctx.snapshot, key) for key in self.location.scope[-1:]]
         self._tab_name = " ".join((self.location.view, *names))
 
     def news(self) -> News:
-        """Returns what has happened since the last call. The dock marks a hidden tab with it."""
+        """Returns what has happened on this page since the last call: nothing, new output, the end of the output, or an
+        error.
+
+        If the page is in a background tab, the result is shown as an indicator on that tab.
+        """
         return News.NONE
 
     # Queried by the screen
@@ -194,7 +204,9 @@ class Page(PlannedWidget):
 
     @property
     def idle_actions(self) -> frozenset[str]:
-        """The IDs of the actions that have nothing to act on. The default footer leaves them out."""
+        """The IDs of the actions that currently have nothing to act on, such as "fix" when no problem was found. The
+        footer hides their key hints.
+        """
         return frozenset()
 
     def footer(self, width: int) -> Line | None:

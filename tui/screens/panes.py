@@ -44,7 +44,10 @@ class PlannedWidget(Widget):
 
     @property
     def layout(self) -> Layout:
-        """This override is needed because Textual's styles accept only the name of a layout, not a layout object."""
+        """The layout set by ``lay_out``, or else Textual's default.
+
+        This override is needed because Textual's styles accept only the name of a layout, not a layout object.
+        """
         return self._planned or super().layout
 
     def lay_out(self, plan: LayoutPlan) -> None:

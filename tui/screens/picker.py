@@ -38,7 +38,7 @@ class ReplicaPicker(Dialog):
         self._missing_message = ""
         """Message shown while no replica is selected."""
         self._missing: ExecTarget | None = None
-        """The selected replica while it is not listed. It is selected again if it reappears."""
+        """The replica that was selected when it disappeared from the list. It is selected again if it reappears."""
         self._seen: Snapshot | None = None
         self._why = ""
         """Why there is no replica to choose."""

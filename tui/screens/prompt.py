@@ -20,9 +20,10 @@ from tui.widgets.bar import Bar
 
 
 class Prompt(Dialog):
-    """A dialog that is shown inline, above the footer. Its ``note`` is usually the equivalent Docker command.
+    """A dialog that is shown inline, in a few rows above the footer.
 
-    If it has no buttons, ``press`` receives every key except ``esc``.
+    ``note()`` usually returns the equivalent docker command, which appears beside the title. If the prompt has no
+    buttons, ``press`` receives every key except ``esc``.
     """
 
     docked = False

@@ -1,6 +1,7 @@
-"""What every page and dialog may use of the workspace that it belongs to.
+"""Defines ``PageUi``, the interface through which pages and dialogs use the rest of the app.
 
-One that needs more extends ``PageUi`` in its own module, with just the members that it uses.
+A page or dialog that needs more than ``PageUi`` offers declares a subprotocol in its own module, with only the extra
+members that it uses.
 """
 
 from __future__ import annotations
@@ -21,27 +22,47 @@ if TYPE_CHECKING:
 
 
 class PromptQueue(Protocol):
-    """Shows questions that arise in the background without interrupting the user."""
+    """Shows dialogs that background tasks need the user to answer, such as confirmations and SSH password prompts.
+
+    If opening a dialog would interrupt the user, it is queued instead.
+    """
 
     @property
     def deferred(self) -> Sized:
-        """The questions that are queued."""
+        """The dialogs that were queued instead of opened, because they would have interrupted the user."""
 
     @property
     def is_free(self) -> bool:
-        """Whether the user is still on the page of ``set_origin``, and is not typing."""
+        """Whether a dialog can open now without interrupting the user.
+
+        True if the user is not typing, and is still on the page from which the current asyncio task was started (see
+        ``set_origin``).
+        """
 
     def set_origin(self) -> None:
-        """Ties the current task's questions to the page on screen: they are queued once the user has left it."""
+        """Records the page that is now on screen as the page that the current asyncio task belongs to.
+
+        Dialogs from that task open immediately while the user stays on this page. After the user leaves the page, they
+        are queued instead.
+        """
 
     def offer(self, question: Dialog) -> None:
-        """Shows ``question`` now, or queues it if the user is busy or looking at another cluster."""
+        """Opens the dialog ``question`` now, or queues it if the user is typing or has switched to another page or
+        cluster.
+        """
 
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Dialog]) -> bool:
-        """Offers a yes/no question, built as in ``lambda on_answer: SomeDialog(on_answer)``. Returns the answer."""
+        """Shows or queues a yes/no dialog, waits for the user's answer, and returns ``True`` for yes.
+
+        ``question`` builds the dialog from the callback that receives the answer, as in ``lambda on_answer:
+        SomeDialog(on_answer)``.
+        """
 
     def reopen(self, text: str, refused: str) -> None:
-        """Reopens the ``:`` line with a rejected command, or just shows the reason if the user has moved on."""
+        """Reopens the ``:`` command line with the rejected command ``text`` and the error message ``refused``.
+
+        If the user is already doing something else, shows only the error message.
+        """
 
     async def reach(
         self,
@@ -52,28 +73,37 @@ class PromptQueue(Protocol):
         patient: bool = True,
         changes: bool = False,
     ) -> bool:
-        """Connects to the nodes that an action needs. If SSH does not reach one, asks the user how, and waits.
+        """Connects to the nodes that an action needs, and waits for the connections.
 
-        Returns ``False`` if the user cancels. ``True`` means "go ahead", not that every node is connected. Raises
-        ``BackendError`` if the relay service fails.
+        If SSH cannot reach a node, asks the user whether to use dnet-tui's relay service, a temporary swarm service
+        that gives access to nodes without SSH. Raises ``BackendError`` if that service fails.
 
-        With ``optional``, the action can do with fewer nodes: it goes ahead after a no or a failure, and the user is
-        asked only once. With ``host``, it needs only a login, not the engine. Unless it is ``patient``, it goes ahead
-        without waiting long for a first attempt. If it ``changes`` something, a no cancels it even if it is
-        ``optional``; repeated, it goes ahead.
+        Returns ``False`` if the user cancels. ``True`` means that the action may proceed, but some nodes may still be
+        unconnected.
+
+        - ``optional``: the action also works with fewer nodes. It proceeds even if the user declines or the relay
+          service fails, and the user is asked only once.
+        - ``host``: the action needs only a shell on the node, not its Docker engine.
+        - ``patient``: if false, waits only briefly for the first connection attempt before proceeding.
+        - ``changes``: the action modifies something, so declining cancels it even if it is ``optional``. If the user
+          then repeats the action, it proceeds.
         """
 
     def expect_login(self, node_id: str) -> None:
-        """Lets a node's login prompts open immediately, because the user asked to connect to it."""
+        """Lets a node's SSH prompts, such as a password request, open immediately instead of being queued. Call this
+        when the user has asked to connect to that node.
+        """
 
     def done(self, node_id: str) -> None:
-        """Cancels ``expect_login``."""
+        """Undoes ``expect_login``: the node's SSH prompts are queued again instead of opening immediately."""
 
 
 class PageUi(Protocol):
-    """One cluster's workspace. It always refers to the same cluster, even while another is on screen.
+    """The interface through which a page or dialog uses the app: its cluster connection, navigation, messages and
+    dialogs.
 
-    Methods without a description here have one in the actions' protocol, ``tui.actions.spec.Ui``.
+    Several clusters can be open at once. An instance always refers to the same cluster, even while another cluster is
+    on screen. Methods that have no docstring here are documented in ``tui.actions.spec.Ui``.
     """
 
     session: Session
@@ -104,20 +134,27 @@ class PageUi(Protocol):
     def show_message(self, text: str, *, bad: bool = False) -> None: ...
 
     def hint(self, text: str) -> None:
-        """Shows a progress or explanatory message in the tab bar, unless the cluster is in the background."""
+        """Shows a short status message in the tab bar. Does nothing while the user is viewing a different cluster."""
 
     def open_dialog(self, dialog: Dialog) -> None:
-        """Shows a dialog or inline prompt at once. For one that the user may not expect, use ``prompts``."""
+        """Shows a dialog or inline prompt immediately.
+
+        If the user may not be expecting the dialog, use ``prompts.offer`` instead, which avoids interrupting them.
+        """
 
     def close_dialog(self, dialog: Dialog) -> None:
         """Hides a dialog or inline prompt, if it is shown."""
 
     def start_task(self, work: Coroutine[Any, Any, None], what: str = "task") -> asyncio.Task[None]:
-        """Runs ``work`` in the background until the cluster is closed, and reports its errors."""
+        """Runs the coroutine ``work`` as a background task, and shows its errors to the user. The task is cancelled
+        when the user closes the cluster.
+        """
 
     def cursor_moved(self) -> None: ...
 
     def redraw_footer(self) -> None: ...
 
     def watch_soon(self) -> None:
-        """Starts fetching the data that the page's ``interest`` names, after a short delay."""
+        """After a short delay, starts fetching the cluster data that the current page needs, as given by
+        ``Page.interest``.
+        """

@@ -1,4 +1,4 @@
-"""The dialogs about nodes that SSH does not reach: how to reach them, their host keys, and the wait for them."""
+"""Dialogs for connecting to nodes: choosing another method when SSH fails, trusting host keys, and showing progress."""
 
 from __future__ import annotations
 
@@ -26,7 +26,11 @@ _MAX_ROWS = 3
 
 
 class ReachDialog(ConfirmDialog):
-    """Asks once, for all nodes, how to reach those that SSH does not. Yes is the consent to the relay service."""
+    """Dialog that asks how to connect to the nodes that SSH cannot reach. One dialog covers all of those nodes.
+
+    Confirming allows dnet-tui to start its relay service, a temporary swarm service that gives access to nodes without
+    SSH.
+    """
 
     confirm_label = "connect"
 
@@ -37,7 +41,11 @@ class ReachDialog(ConfirmDialog):
         self._choices, self._needed, self._optional = choices, needed, optional
         self.status = "simulated" if ui.session.demo else "not started yet"
         self.instead: Literal["", "ssh", "obsolete"] = ""
-        """Why the answer was no, unless the user declined."""
+        """Why the dialog closed without being confirmed.
+
+        ``"ssh"``: the user chose to use SSH. ``"obsolete"``: SSH is no longer failing on the needed nodes. Empty: the
+        user cancelled.
+        """
         self._rows: tuple[int, Sequence[Line]] = (0, ())
 
     def title(self) -> str:
@@ -87,7 +95,10 @@ class ReachDialog(ConfirmDialog):
 
 
 class MissingKey(ConfirmDialog):
-    """Tells a user who chose SSH how to get a key. Yes goes on without one."""
+    """Dialog that explains how to set up an SSH key, shown if the user chooses SSH but has no usable key.
+
+    Confirming continues with password authentication instead.
+    """
 
     status = "not connected"
     confirm_label = "use a password"
@@ -106,11 +117,11 @@ class MissingKey(ConfirmDialog):
         return (Button("Back", "cancel"), Button("Use a password", "go"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "back to the other ways"), ("tab", "next"))
+        return (("esc", "back"), ("tab", "next"))
 
 
 class HostKeyList(ConfirmDialog):
-    """Asks whether to trust several unknown host keys together. Cancel is the default."""
+    """Dialog that asks whether to trust the unknown SSH host keys of several nodes at once. Cancel is the default."""
 
     status = "not connected"
     confirm_label = "trust"
@@ -138,7 +149,10 @@ class HostKeyList(ConfirmDialog):
 
 
 class WaitingForNodes(Prompt):
-    """Shows the progress of the connections that an action waits for. It takes only ``esc``."""
+    """Progress prompt shown while an action waits for connections to nodes.
+
+    ``esc`` cancels the wait. All other keys go to the page behind the prompt.
+    """
 
     takes_keys = False
 

@@ -6,7 +6,7 @@ import asyncio
 
 
 class TaskSlot:
-    """Holds a task, such as a lookup, that is obsolete once another takes its place."""
+    """Holds at most one asyncio task, such as a running lookup. Storing a new task cancels the previous task."""
 
     _task: asyncio.Task[None] | None = None
 
@@ -21,5 +21,9 @@ class TaskSlot:
 
     @property
     def running(self) -> bool:
-        """``False`` inside the task itself, so that it can draw its result as final."""
+        """Whether the stored asyncio task is still running.
+
+        Returns ``False`` when read from inside that task, so that the task can draw its final result without a
+        "loading" indicator.
+        """
         return self._task is not None and not self._task.done() and self._task is not asyncio.current_task()

@@ -13,8 +13,6 @@ from tui.text.span import Line
 
 
 class YesNo(Prompt):
-    """Inline yes/no prompt."""
-
     labels = ("Cancel", "Yes")
 
     def __init__(

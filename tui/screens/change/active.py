@@ -18,12 +18,14 @@ class SentChange:
 
     title: str
     task: asyncio.Task[object] | None
-    """The asyncio task that sends and monitors the change."""
+    """The asyncio task that sends the command's API requests and waits for the result."""
     goals: Sequence[Goal] = ()
-    """The target states being monitored; set once the engine accepts the change."""
+    """The states that the command should bring about, such as a service with 3 running replicas. Set once the engine
+    accepts the command.
+    """
     status: str = ""
     accepted: bool = False
-    """Whether the engine accepted the change."""
+    """Whether the Docker engine has accepted the command."""
     awaiting_answer: bool = False
     """Whether the change is waiting for a further confirmation before it can be sent."""
     all_or_none: bool = False
@@ -36,7 +38,9 @@ class ActiveChanges:
 
     sent: list[SentChange] = field(default_factory=list)
     planned: list[Prompt] = field(default_factory=list)
-    """The prompts of the commands that are still being planned. The note of each is its command."""
+    """The progress prompts of the commands whose preview is still being computed. Each prompt's ``note()`` returns its
+    docker command.
+    """
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
         """Returns two lists of warnings to show before quitting. The first covers docker commands that were already

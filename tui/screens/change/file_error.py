@@ -28,7 +28,9 @@ _OFFER = re.compile(r"\brun (dnet-tui deploy .*) \(:deploy in the UI\)")
 
 
 def offered_deploy(errors: Sequence[FlagError]) -> ComposeDeploy | None:
-    """Returns the ``dnet-tui deploy`` command that an error of ``docker stack deploy`` suggests, if any."""
+    """Returns the ``dnet-tui deploy`` command that one of the error messages suggests as an alternative to ``docker
+    stack deploy``, or ``None``.
+    """
     offers = (parse_line(match[1]) for error in errors if (match := _OFFER.search(error.suggestion)))
     return next((offer for offer in offers if isinstance(offer, ComposeDeploy)), None)
 
@@ -36,7 +38,8 @@ def offered_deploy(errors: Sequence[FlagError]) -> ComposeDeploy | None:
 class FileErrorDialog(Dialog):
     """Dialog that shows errors in Compose files, found before any change was sent to the engine.
 
-    It calls ``retry`` to plan again: with ``None`` for the same command, or with the command that an error suggests.
+    When the user wants to try again, the dialog calls ``retry``. The argument is ``None`` to retry the same deploy
+    command, or else the alternative command that an error message suggests.
     """
 
     status = "nothing has been sent"

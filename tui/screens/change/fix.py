@@ -1,4 +1,4 @@
-"""Takes the fix that a trace or the doctor suggests from its plan to its result."""
+"""Previews, confirms and runs a command that fixes a network problem found by ``:trace`` or ``:doctor``."""
 
 from __future__ import annotations
 
@@ -32,22 +32,30 @@ from tui.screens.helper_consent import prepare_node_access
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
 
-#: Seconds after which the plan points out that its report is old.
+#: Age in seconds after which the confirmation dialog warns that the diagnosis may be out of date.
 _OLD = 120.0
 _LABEL = 10
 
 
 @dataclass(frozen=True, slots=True)
 class FixOffer:
-    """The fix of ``fault``, from a report that was made at the time ``found_at``."""
+    """Offers to run the command that fixes the network problem ``fault``, and runs it if the user confirms.
+
+    ``found_at`` is the Unix time at which the problem was diagnosed.
+    """
 
     ui: ChangeUi
     fault: NetworkFault
     found_at: float
     is_current: Callable[[], bool]
-    """Whether that report is still on screen."""
+    """Returns whether the diagnosis that suggested this fix is still on screen."""
     on_changed: Callable[[FixResult | None], bool]
-    """Called when the fix may have changed something; a docker command has no result. Returns whether it is shown."""
+    """Called after the fix has run, with the result of its shell command, or with ``None`` if the fix consisted of
+    docker commands.
+
+    Returns ``True`` if the calling page shows the result itself. Otherwise a shell command's result is shown in a
+    dialog.
+    """
 
     async def run(self) -> None:
         ui = self.ui
@@ -65,7 +73,11 @@ class FixOffer:
                     ui.show_toast(f"{str(error).rstrip('.')}. Nothing was run.")
 
     def _send(self, requests: Sequence[Request]) -> None:
-        """Plans each command once the one before has ended: it may need the network that the other creates."""
+        """Previews, confirms and runs the fix's docker commands one at a time.
+
+        A command is previewed only after the previous command has finished, because it may need a network that the
+        previous command creates.
+        """
         if requests:
             on = ChangeCallbacks(ended=lambda: self._send(requests[1:]))
             dialog = partial(DockerFixDialog, self, requests[1:])
@@ -110,7 +122,10 @@ class FixOffer:
 
 
 class DockerFixDialog(PlanDialog):
-    """The plan of one docker command of a fix. The user has not written it, so it comes first, and is never cut."""
+    """Dialog that asks the user to confirm one docker command of a suggested network fix.
+
+    The user did not type this command, so the dialog shows it at the top and never truncates it.
+    """
 
     def __init__(
         self, offer: FixOffer, later: Sequence[Request], prepared: Prepared, answer: Callable[[bool], None]
@@ -130,7 +145,10 @@ class DockerFixDialog(PlanDialog):
 
 
 class FixDialog(ConfirmDialog):
-    """The plan of a fix: its command, its node, how it gets root there, and its effect."""
+    """Dialog that asks the user to confirm running a shell command on a node, to fix a network problem.
+
+    It shows the command, the node, how dnet-tui gets root access on that node, and the command's effects.
+    """
 
     status = "not run yet"
     confirm_label = "run"
@@ -145,7 +163,10 @@ class FixDialog(ConfirmDialog):
         if ui.session.demo:
             self._obstacle = "The demo's nodes are simulated, and cannot run this command."
         elif self._in_container and fix.continues_after_stop:
-            self._obstacle = "The helper container would stop with the engine, halfway through. Run this in a login."
+            self._obstacle = (
+                "The helper container would stop with the engine, halfway through this command. "
+                "Log in to the node and run the command there."
+            )
         super().__init__(ui, answer, fix.node if is_typed and not self._obstacle else None)
         self._offer, self._fix, self._method = offer, fix, method
         if fix.loses_quorum:
@@ -198,7 +219,7 @@ class FixDialog(ConfirmDialog):
 
 
 class FixResultDialog(Dialog):
-    """Shows the exit code and the output of a fix."""
+    """Dialog with the exit code and output of a shell command that was run on a node to fix a network problem."""
 
     docked = False
 

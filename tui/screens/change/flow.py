@@ -64,28 +64,30 @@ class FlowUi(WaitingUi, TerminalUi, Protocol):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeCallbacks:
-    """Callbacks that tell a form what happened to the docker command that it submitted.
+    """Callbacks that notify a form or dialog of what happened to the docker command that it submitted.
 
-    Each runs at most once. Only ``done`` and ``ended`` can both run.
+    At most one of them is called, and only once. The exception is that ``ended`` can follow ``done``.
     """
 
     refused: Callable[[str, str, str], None] | None = None
-    """Called if planning or the engine rejects the change, or if the engine does not respond.
+    """Called if the docker command is invalid, or if the engine rejects it or does not respond.
 
-    Receives the message, the flag or upper-case argument name, and the engine's original error; the last two may be
-    empty. If this callback is unset, the error reopens the ``:`` line or appears as a toast.
+    The arguments are the error message, the name of the offending flag or argument (such as ``IMAGE``), and the
+    engine's own error text. The last two may be empty. If this callback is ``None``, the error is shown on the ``:``
+    command line or in a toast.
     """
     done: Callable[[Outcome], None] | None = None
-    """Called when the engine accepts the change, which may still be converging."""
+    """Called when the engine accepts the docker command. A rollout that the command started may still be in progress.
+    """
     unknown: Callable[[Outcome], None] | None = None
     """Called instead of ``refused`` if it is unknown whether the change took effect."""
     conflict: Callable[[Outcome], None] | None = None
-    """Called if the change was not sent because it conflicts with a concurrent change; see ``Outcome.retry``.
+    """Called if the docker command was not sent because someone else changed the same object in the meantime.
 
-    If this callback is unset, the two changes are merged and planned again.
+    If this callback is ``None``, the user is shown a preview of both changes merged (``Outcome.retry``).
     """
     cancelled: Callable[[], None] | None = None
-    """Called if the plan is not confirmed."""
+    """Called if the user cancels instead of confirming the docker command."""
     ended: Callable[[], None] | None = None
     """Called after ``done``, once the change has completed successfully."""
 
@@ -101,22 +103,28 @@ class _Change:
     typed: str = ""
     """The text typed in the ``:`` command line, which is reopened with this text if the change is rejected."""
     then: str = ""
-    """Further commands entered together with this change's command. They are planned once the engine accepts this
-    change.
+    """The remaining commands, if the user entered several at once. They are previewed after the engine has accepted
+    ``request``.
     """
     dry: bool = False
     dialog: Callable[[Prepared, Callable[[bool], None]], Dialog] | None = None
     merged: Compiled | None = None
-    """After a conflict, the merged change from ``Outcome.retry``, which replaces the original request."""
+    """If someone else changed the same object in the meantime: both changes combined. It is sent instead of
+    ``request``.
+    """
     page: Page | None = None
-    """The page on which the targets were selected."""
+    """The page on which the user selected the objects in ``targets``."""
     left_out: str = ""
-    """Message naming the rows that the user marked but that this change skips."""
+    """A warning that the command skips some of the rows that the user marked, because the list's filter hides them;
+    otherwise empty.
+    """
     on: ChangeCallbacks = ChangeCallbacks()
 
 
 class ChangeFlow:
-    """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
+    """Runs the docker commands that the user requests: previews each command, asks for confirmation, sends it and
+    reports the result.
+    """
 
     def __init__(self, ui: FlowUi, underway: ActiveChanges) -> None:
         self._ui, self._underway = ui, underway
@@ -125,8 +133,8 @@ class ChangeFlow:
         self.changer = Changer(session.cluster, journal, session.id, session.readonly, session.clock)
         self._planning: list[_Change] = []
         self._unjournaled_task: asyncio.Task[object] | None = None
-        """The asyncio task whose change the user agreed to send without a journal entry; stored so that the user is
-        asked only once.
+        """The asyncio task whose docker command the user agreed to send even though it cannot be written to the journal
+        (the log of changes). Stored so that the user is asked only once per task.
         """
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
@@ -161,10 +169,11 @@ class ChangeFlow:
         on: ChangeCallbacks | None = None,
         dialog: Callable[[Prepared, Callable[[bool], None]], Dialog] | None = None,
     ) -> None:
-        """Plans a docker command, has the user confirm it, and sends it, all in the background.
+        """Previews a docker command, asks the user to confirm it, and sends it, all in the background.
 
-        If the command comes from an edit form, pass the original spec as ``read``, to detect concurrent edits. With
-        ``dialog``, which builds the confirmation, even a harmless command needs one.
+        If the command comes from an edit form, pass the object's original spec as ``read``, so that concurrent edits
+        are detected. ``dialog`` builds a custom confirmation dialog. If it is given, the user must confirm even a
+        harmless command.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -172,7 +181,7 @@ class ChangeFlow:
 
     def _start(self, change: _Change) -> None:
         if not change.dry and self._ui.defer_until_confirmed(lambda: self._start(change)):
-            return  # applying a dry run does not go through an action
+            return  # checked here too, because applying a dry run bypasses the check in the key actions
         if change.targets:
             change = replace(change, left_out=self._ui.page.skipped_note, page=self._ui.page)
         self._ui.hint("planning…")
@@ -180,7 +189,7 @@ class ChangeFlow:
 
     async def _run(self, change: _Change) -> None:
         if change in self._planning:
-            return  # its key was pressed twice
+            return  # the user pressed the same key twice
         self._planning.append(change)
         try:
             batch = await self._plan(change)
@@ -240,7 +249,9 @@ class ChangeFlow:
         return None
 
     def _show_errors(self, errors: Sequence[FlagError], change: _Change) -> None:
-        """Shows why a command cannot be planned. Errors in files get a dialog, from which they can be fixed."""
+        """Shows why a docker command is invalid. Errors in Compose files open a dialog from which the user can edit the
+        file.
+        """
         is_deploy = isinstance(change.request, StackDeploy)
         in_files = any(error.file is not None for error in errors) and (is_deploy or change.on.refused is None)
         if not (in_files or (is_deploy and (len(errors) > 1 or offered_deploy(errors)))):
@@ -254,12 +265,16 @@ class ChangeFlow:
         self._ui.prompts.offer(FileErrorDialog(self._ui, errors, retry))
 
     async def _reached_more(self, request: Request, batch: Batch | tuple[FlagError, ...]) -> bool:
-        """Connects to the remaining nodes if they may have an object that was not found. Returns whether any is new."""
+        """Connects to more nodes if the command names an object, such as a container, that was not found on the nodes
+        connected so far.
+
+        Returns ``True`` if at least one more node is now connected, so that looking for the object again is worthwhile.
+        """
         cluster, errors = self._ui.cluster, batch.whole.plan.errors if isinstance(batch, Batch) else batch
         if not errors or not may_be_elsewhere(request, errors[0], cluster.snapshot):
             return False
         node_ids = unreached_nodes(cluster.snapshot)
-        with contextlib.suppress(BackendError):  # the object may be on one of the others
+        with contextlib.suppress(BackendError):  # even if one node fails, the object may be on another
             if not await self._ui.prompts.reach(node_ids, patient=False):
                 raise PlanningCancelled
         return any(is_connected(cluster.snapshot, node_id) for node_id in node_ids)
@@ -361,7 +376,7 @@ class ChangeFlow:
             warn(outcome)
             if on_done is not None:
                 on_done(outcome)
-                on_done = None  # with several changes, only the first calls back
+                on_done = None  # if there are several commands, call back only for the first
             if change.then and not outcome.continues:
                 ui.change(change.then, targets=(), typed=change.then)
 
@@ -373,7 +388,7 @@ class ChangeFlow:
 
         def on_status(text: str) -> None:
             sent.status = text
-            # On a rollout page, there is no need to point to that page.
+            # Do not suggest :rollouts if the user is already on a rollout page.
             rollout = plan.command.startswith("docker service ") and not ui.nav.location.view.startswith("rollout")
             name = "" if several else listing(plan.request.subjects)
             ui.hint(status_row(text, plan.title, name, ui.size.width, rollout=rollout and bool(sent.goals)))
@@ -423,7 +438,9 @@ class ChangeFlow:
 
     @contextlib.contextmanager
     def in_flight(self, title: str) -> Iterator[SentChange]:
-        """Registers a docker command as in progress during the ``with`` block, so that quitting asks first."""
+        """Registers a docker command as in progress during the ``with`` block, so that the user is warned before
+        quitting.
+        """
         change = SentChange(title, asyncio.current_task())
         self._underway.sent.append(change)
         try:
@@ -473,7 +490,7 @@ class ChangeFlow:
         if outcome.state is not OutcomeState.DONE:
             self._ui.hint("")  # clear the hint that the change was sent
         if outcome.state is not OutcomeState.DONE and change.on.refused and isinstance(change.request, StackDeploy):
-            change.on.refused(end.text, "", "")  # with how to roll back; there is nothing to merge after a conflict
+            change.on.refused(end.text, "", "")  # the text says how to roll back; stack deploys are never merged
         elif outcome.state is OutcomeState.CONFLICT:
             self._conflict(outcome, change)
         elif outcome.state is OutcomeState.UNKNOWN and change.on.unknown is not None:
@@ -495,7 +512,8 @@ class ChangeFlow:
         if end is None:
             self._ui.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
         elif end.ok:
-            # Replaces the "outcome unknown" message, which stays until a key is pressed, so it repeats the warnings.
+            # The "outcome unknown" toast stays until a key is pressed, so it is replaced. That also removes the
+            # toasts with warnings, so the warnings are repeated here.
             text = " ".join((f"{end.message}: the change was applied after all.", *warnings))
             self._ui.show_toast(text, "warn" if warnings else "ok", replace=True)
         else:
@@ -525,7 +543,11 @@ def _is_long(plan: Plan) -> bool:
 
 
 def _has_remarks(plan: Plan) -> bool:
-    """Returns whether the plan of ``dnet-tui deploy`` must be shown even if it changes nothing."""
+    """Returns whether ``plan`` is the preview of a ``dnet-tui deploy`` command that has warnings or notes about the
+    Compose file.
+
+    Such a preview is shown to the user even if the deploy would change nothing.
+    """
     return isinstance(plan.request, ComposeDeploy) and bool(plan.file_notes or plan.all_warnings)
 
 
@@ -549,7 +571,10 @@ def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Returns a note such as ``2 more commands were not run`` for ``then``, the rest of a chain of commands."""
+    """Returns a note such as ``2 more commands were not run``, preceded by ``prefix``.
+
+    ``then`` is the text of the commands that were skipped. If it is empty, so is the result.
+    """
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1
     return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not run" if count else ""

@@ -1,4 +1,4 @@
-"""Connects a container to a network (key ``a``) in a dialog, and disconnects it."""
+"""The dialog for connecting a container to a network (key ``a``), and the function that disconnects a container."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tui.screens.dialog import Button, Dialog
 from tui.text.fit import fit, line_width, wrap
 from tui.text.span import BLANK, Line, line
 
-#: Minimum width for showing the result beside the fields.
+#: Minimum width for showing the preview beside the fields.
 _SIDE_BY_SIDE_WIDTH = 96
 _PREVIEW_WIDTH = 34
 #: Fields whose suggestions open automatically while they are empty.
@@ -58,7 +58,9 @@ class ConnectDialog(Dialog):
         self._taken = tuple(taken)
         self._survey: Survey | None = None
         self._surveyed_network = key.id if key.kind is Kind.NETWORK else ""
-        """ID of the network whose endpoints were last requested."""
+        """ID of the network whose endpoints (attached containers and their IP addresses) were most recently requested
+        from the nodes.
+        """
         if form is not None:
             self._form = form
             network = network_of(form.view)

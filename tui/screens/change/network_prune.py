@@ -69,7 +69,7 @@ class PruneDialog(ConfirmDialog):
         self._row = 0
         self._update_candidates()
         self._marked = {candidate.network.id for candidate in self._pruning.unused if candidate.marked}
-        # The list gets the keys first, so that in production the user reviews it before typing the word.
+        # Focus the list first, so that in production the user reviews it before typing the confirmation word.
         self.at = self.fields
 
     def _update_candidates(self) -> None:

@@ -36,7 +36,7 @@ class NodeChange:
     description: str = ""
     """Description of the option; if empty, a preview of ``lines`` is shown instead."""
     run: Callable[[], None] | None = None
-    """Called instead of running ``lines``."""
+    """If set, choosing this option calls this function instead of running the docker commands in ``lines``."""
 
 
 class NodeDialog(Dialog):
@@ -161,15 +161,16 @@ def _leave(ui: ChangeDialogUi, node: Node) -> None:
         has = "has left" if outcome.state is OutcomeState.DONE else "may have left"
         ui.start_task(_remove_when_down(ui, node, has), f"remove {node.name}")
 
-    # Leaving ends the node's relay service before the response arrives. The managers then tell whether it has left.
+    # If the node is reached through the relay service, leaving stops its relay task before the response arrives.
+    # The outcome is then unknown, and the node's state on the managers shows whether it has left.
     title, on = f"Make {node.name} leave the swarm", ChangeCallbacks(done=left, unknown=left)
     ui.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
 
 
 async def _remove_when_down(ui: ChangeDialogUi, node: Node, has: str) -> None:
-    """Waits until the managers report ``node`` as down, then starts removing it.
+    """Waits until the managers report ``node`` as down, then starts removing it from the swarm.
 
-    ``has`` says whether the node is known to have left the swarm.
+    ``has`` is the phrase to use in messages: ``"has left"`` or ``"may have left"``.
     """
     ui.hint(f"{node.name} {has}; waiting for the managers to report it down")
     cluster = ui.cluster

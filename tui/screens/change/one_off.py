@@ -1,4 +1,4 @@
-"""Takes a temporary copy of a service from its plan to its running task."""
+"""Previews, confirms and starts a temporary copy of a service, in which the user can run a command."""
 
 from __future__ import annotations
 
@@ -17,25 +17,26 @@ from tui.screens.change.protocol import ChangeUi
 async def start_one_off(
     ui: ChangeUi, service: Key, request: ExecRequest, on_answer: Callable[[], None]
 ) -> OneOff | None:
-    """Shows the plan of a copy in which to run ``request``, and starts the copy. Returns ``None`` if the user declines.
+    """Starts a temporary copy of ``service`` in which to run the command ``request``, after asking the user to confirm.
 
-    Calls ``on_answer`` when the plan closes.
-    The caller must open ``request`` in the copy, and remove it. After a ``BackendError`` or a cancellation, nothing is
-    left to remove.
+    Returns ``None`` if the user declines. Calls ``on_answer`` when the confirmation dialog closes.
+
+    The caller must run ``request`` in the returned copy, and remove the copy afterwards. If this function raises
+    ``BackendError`` or is cancelled, there is nothing to remove.
     """
 
     def hint(text: str) -> None:
         ui.hint(f"{text}; esc cancels")
 
     changer = ui.change_flow.changer
-    hint("planning a copy")
+    hint("preparing a temporary copy")
     copy = await plan_one_off(changer, service.id, request)
     ui.hint("")
     production = ui.session.mark == "production"
     accepted = await ui.prompts.confirmed(lambda answer: PlanDialog(ui, copy.prepared, production, answer))
     on_answer()
     if accepted and not is_connected(ui.cluster.snapshot, copy.node_id):
-        # Before the service exists, so that declining the relay service leaves nothing to remove.
+        # Connect before creating the copy, so that nothing needs removing if the user declines the relay service.
         hint(f"connecting to {ui.cluster.snapshot.node_name(copy.node_id)}")
         accepted = await ui.prompts.reach((copy.node_id,))
     if not accepted:

@@ -35,7 +35,7 @@ class PlanDialog(ConfirmDialog):
         if plan.fatal:
             self.border_color, self.reason, self.status = "err", "NO QUORUM", "needs typed confirmation"
         elif not prepared.changes:
-            self.border_color, self.status, self.confirm_label = "accent", "nothing changes", "check services"
+            self.border_color, self.status, self.confirm_label = "accent", "nothing changes", "check service health"
 
     def title(self) -> str:
         return self._title

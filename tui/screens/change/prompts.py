@@ -28,7 +28,7 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
-#: Candidates shown at once.
+#: Maximum number of image tags suggested at once.
 MAX_CANDIDATES = 3
 #: Maximum rows of a confirmation, above its buttons.
 _MAX_ROWS = 9
@@ -61,8 +61,8 @@ class _ServicePrompt(Prompt):
         self._ui, self.service_keys, self.edit = ui, tuple(keys), edit
         snapshot = ui.cluster.snapshot
         self.names = [name_in_line(snapshot, key) for key in keys]
-        """Service names when the prompt opened. The prompt stays bound to the original services even if the names are
-        reused.
+        """The services' names at the time the prompt opened. If a service is removed and another is created with the
+        same name, the prompt still refers to the removed service.
         """
         self.name = listing([name_of(snapshot, key) for key in keys])
         self._opened = snapshot
@@ -257,7 +257,7 @@ class ImagePrompt(_ServicePrompt):
         try:
             images = await self._ui.cluster.engine.list(Kind.IMAGE)
         except BackendError:
-            return  # a reference can still be typed
+            return  # the user can still type an image name
         self._images = [image for image in images if isinstance(image, Image)]
         self._ui.prompt_pane.redraw()
 
@@ -269,7 +269,7 @@ class ImagePrompt(_ServicePrompt):
         return [quoting.join([*args, name]) for name in self.names]
 
     def _candidates(self) -> list[Tag]:
-        # Several services share tags only where they share the image.
+        # For several services, suggest tags only if they all run the same image.
         if not self.services or (len(self.service_keys) > 1 and not self._current):
             return []
         snapshot = self._ui.cluster.snapshot

@@ -1,4 +1,4 @@
-"""What the pages and dialogs that build their own requests may use of their workspace."""
+"""Protocols for pages and dialogs that run docker commands. They declare which parts of the app such code may use."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ class ChangeUi(PageUi, Protocol):
     def change_flow(self) -> ChangeFlow: ...
 
     def show_toast(self, text: str, style: str = "err", *, replace: bool = False) -> None:
-        """Shows a pop-up until a key is pressed. With ``replace``, it takes the place of earlier messages."""
+        """Shows a pop-up message until the user presses a key. With ``replace``, earlier pop-up messages are removed."""
 
 
 class ChangeDialogUi(ChangeUi, OverlayUi, Protocol):
-    """For dialogs that also use the drawn state, the screen's size or the dialog widget."""
+    """The app's interface for dialogs that run docker commands and also need the screen's state or size."""

@@ -33,7 +33,7 @@ async def offer_recovery(ui: ChangeDialogUi, *, explicit: bool) -> None:
     session, flow = ui.session, ui.change_flow
     while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:
         if explicit:
-            ui.hint("the engine does not respond")
+            ui.hint("the engine is not responding")
             return
         await asyncio.sleep(_POLL_INTERVAL)
     changes, unreadable = await find_unfinished(flow.changer)
@@ -100,7 +100,7 @@ class RecoveryPrompt(Prompt):
             title = f"Discard the record of {self._change.record.title}?"
             ui.open_dialog(YesNo(ui, title, (message,), "discard", self._discard))
         else:
-            # Any other key was meant for something else, and an "f" or "d" may follow.
+            # The user is probably typing text meant for something else. An "f" or "d" in it must not count as a choice.
             ui.input_guard.interrupt()
             ui.hint("f: finish; u: undo; esc: decide later")
 

@@ -40,14 +40,20 @@ async def redeploy(ui: ChangeUi, name: str) -> None:
     else:
         number, options = _recorded_options(revisions)
         ui.go(form_location("stack-deploy", line=render(ComposeDeploy(name=name, options=options))))
-        ui.hint(f"filled in from revision {number}; check the paths" if number else f"no file is known for {name}")
+        ui.hint(
+            f"filled in from revision {number}; check the paths" if number else f"no Compose file recorded for {name}"
+        )
 
 
 def _recorded_options(revisions: Sequence[Revision]) -> tuple[int, OptionSet]:
-    """Returns the number of the newest revision that a deploy has recorded, and its flags; 0 if there is none."""
+    """Finds the newest revision of a stack that was created by a deploy command, and returns its number and that
+    command's flags.
+
+    Returns 0 and no flags if there is no such revision.
+    """
     for revision in reversed(revisions):
         with contextlib.suppress(ValueError):
-            # The command comes from the swarm, so nothing in it is expanded.
+            # The command was read from the swarm, not typed by this user, so its variables are not expanded.
             words = shlex.split(revision.data.command)
             if len(words) > 1 and isinstance(request := parse_words(words), StackDeploy):
                 values = {

@@ -17,7 +17,10 @@ _PLAN_OPTION = "--plan  Show the plan and its API requests, and send nothing"
 
 
 class UsageDialog(Dialog):
-    """Lists the flags of a command. Confirming reopens the ``:`` prompt with ``typed``."""
+    """Dialog that lists a command's flags, like ``--help``.
+
+    Its "Edit command" button reopens the ``:`` command line with the text ``typed``.
+    """
 
     docked = False
     names_cluster = False

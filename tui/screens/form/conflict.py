@@ -1,4 +1,4 @@
-"""Handles an edit form whose Docker object someone else changed while the user was editing.
+"""Handles edit conflicts: someone else changed a Docker object while the user was editing it in a form.
 
 The two edits are merged, or the user chooses between them in a dialog.
 """
@@ -20,7 +20,7 @@ from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
-#: Maximum number of automatic rebases onto concurrent changes that touch none of the edited fields.
+#: Maximum number of times that a form is resubmitted automatically after someone else changed the same object.
 _MAX_REBASES = 3
 
 

@@ -18,7 +18,9 @@ from tui.screens.protocol import PageUi
 
 class ReturnUi(PageUi, Protocol):
     create_and_return: CreateAndReturn | None
-    """Set while the network form is open on behalf of a field or command line that needs the network's name."""
+    """Set while the user is creating a missing network, in order to return afterwards to the form or command that named
+    it. Otherwise ``None``.
+    """
 
 
 @dataclass(slots=True)
@@ -27,7 +29,7 @@ class CreateAndReturn:
 
     ui: ReturnUi
     location: Location
-    """Location of the new-network form, including the Docker command that prefills it."""
+    """Identifies the "create network" form to open, and holds the docker command that prefills it."""
     created: Callable[[str], None]
     """Called with the new network's name once the user is back on the page that opened the network form."""
     cancelled: Callable[[], None]
@@ -39,7 +41,10 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Notes that the new-network form has opened. Opening a different form later cancels the automatic return."""
+        """Called whenever a form opens. Remembers the form if it is the expected "create network" form.
+
+        If the user opens a different form later, they are no longer taken back automatically.
+        """
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
             send = self.ui.keymap.key("form.send")

@@ -58,7 +58,7 @@ from tui.text.span import BLANK, Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 
-#: Kinds whose changes trigger revalidation. Task changes wait for the next key press.
+#: The form is validated again when objects of these types change. Changes to tasks apply at the next key press.
 _VALIDATED_KINDS = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.SECRET, Kind.CONFIG, Kind.VOLUME, Kind.IMAGE})
 #: Seconds from a key press until the draft is saved.
 SAVE_AFTER = 0.5
@@ -66,7 +66,7 @@ SAVE_AFTER = 0.5
 THREE_COLUMN_WIDTH = 120
 #: Minimum height for a blank line below each field.
 SPACIOUS_HEIGHT = 38
-#: Width of the list of sections, and of the right column at 160 cells.
+#: Widths of the list of sections and of the right column. The latter grows on screens wider than 160 columns.
 _SECTIONS, _SIDE = 25, 46
 _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 
@@ -90,15 +90,19 @@ class FormPage(OwnKeysPage):
         super().__init__(location)
         self.form: Form | None = None
         self.drafts: dict[DraftKey, Form] = {}
-        """Drafts of the forms that the user closed without submitting during this run."""
+        """The forms that the user has closed without submitting since dnet-tui started, with their input."""
         self.stored = Drafts(None)
-        """Drafts on disk."""
+        """The unsubmitted form input that is saved on disk."""
         self._key: DraftKey = ("", "", ())
         self._ctx: RenderContext | None = None
         self._restoring: StoredDraft | None = None
-        """A draft from disk, held until the edited object has loaded."""
+        """Unsubmitted input that was read from disk. It is filled into the form once the Docker object being edited has
+        loaded.
+        """
         self._waiting: Request | None = None
-        """A pasted update command, held until the edited object has loaded."""
+        """A pasted command such as ``docker service update``. Its values are filled into the form once the Docker
+        object being edited has loaded.
+        """
         self._saving: Timer | None = None
         self._warned = False
         """True once the user was told that drafts cannot be saved."""
@@ -219,7 +223,7 @@ class FormPage(OwnKeysPage):
     # Drafts
 
     def stash_draft(self) -> None:
-        """Puts the form away, keeping any input as a draft that is restored when the form is reopened."""
+        """Closes the form, keeping any input as a draft that is restored when the form is reopened."""
         self.save_draft()
         if self.form is not None and (self.form.touched or self.form.sending):
             self.form.draft_since = self.form.draft_since or self.form.ctx.now
@@ -502,7 +506,7 @@ class FormPage(OwnKeysPage):
         elif validation.request is None or (spec.edits and not current.touched):
             ui.hint("there are no changes")
         else:
-            from tui.screens.change.flow import ChangeCallbacks  # with all of sending, which opening does not need
+            from tui.screens.change.flow import ChangeCallbacks  # imported late, so that forms open faster
 
             current.sending = True
             original = current.fetched.original

@@ -33,7 +33,9 @@ if TYPE_CHECKING:
 
 class JoinUi(OwnKeysUi, ChangeUi, Protocol):
     joining: Callable[[], tuple[str, ...]]
-    """Returns the names of the hosts that are still joining the swarm, for the header. Set by this page."""
+    """Returns the names of the hosts that are still joining the swarm, which the app's header shows. ``JoinPage`` sets
+    this attribute.
+    """
 
 
 class JoinPage(OwnKeysPage, FactsPage):
@@ -47,7 +49,8 @@ class JoinPage(OwnKeysPage, FactsPage):
     filterable = False
     MARGIN = 0
     NEEDS = frozenset({Kind.NODE, Kind.ENGINE})
-    """The page needs the nodes and their engines, because a new machine's ports are tested against the reachable nodes.
+    """The Docker object types to load for this page. It needs the nodes and their engines, because it tests the ports
+    between a new machine and the existing nodes.
     """
 
     def __init__(self, location: Location) -> None:

@@ -35,7 +35,9 @@ class AlarmControls(Protocol):
     def send_test(self) -> None: ...
 
     def silence(self, alarm: Alarm) -> None:
-        """Mutes an alarm for its object permanently. Raises ``ConfigWriteError``."""
+        """Permanently turns off the alarm's rule for the service or node concerned, by editing the config file. Raises
+        ``ConfigWriteError``.
+        """
 
 
 class AlarmsUi(PageUi, Protocol):
@@ -129,9 +131,8 @@ class AlarmsPage(ListPage):
             return
         alarms = self.ui.alarms.state
         if alarms.rule_of(alarm).excludes(alarm.name):
-            self.ui.hint(
-                f"to unmute, drop the name from alarms.{alarm.rule}.off in {folders.abbreviate(folders.config_file())}"
-            )
+            config_path = folders.abbreviate(folders.config_file())
+            self.ui.hint(f"to unmute, remove the name from alarms.{alarm.rule}.off in {config_path}")
         elif alarms.is_muted(alarm, self.ctx.now):
             self.silence([alarm], 0.0, f"{alarm.name} is unmuted")
         else:

@@ -137,7 +137,7 @@ class AllPage(FactsPage):
         self.ui.prompts.set_origin()
         if location.scope:
             key = location.scope[-1]
-            # The tasks locate the replicas. Without them, the command still runs in the containers that are known.
+            # The task list says where the replicas run. If it does not load, use the containers known so far.
             await wait_until(
                 cluster,
                 lambda: Kind.TASK in cluster.snapshot.listed or key.id in cluster.snapshot.tasks_of,
@@ -171,14 +171,15 @@ class AllPage(FactsPage):
         self._results = list(done)
 
     async def _reach(self, node_ids: Iterable[str], *, host: bool) -> bool:
-        # The question may have been put off, and the page left. A forgotten command must not run.
+        # The user may have postponed the connection dialog and left this page. The command must not run then, because
+        # they may have forgotten about it.
         if (
             await self.ui.prompts.reach(node_ids, optional=True, host=host, patient=False, changes=True)
             and self.display
         ):
             return True
         self._ran = None
-        self._missing = ("Cancelled: the command was not run. Run it again to use only the nodes that are reached.",)
+        self._missing = ("Cancelled: the command was not run. If you run it again, unreachable nodes are skipped.",)
         return False
 
     async def _run_in_replica(

@@ -21,7 +21,7 @@ from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import ABSENT, GONE, InspectPage
 from tui.text.span import BLANK, Line
 
-#: Kinds that are listed only while something on screen needs them.
+#: Object types that are fetched from the engine only while something on screen needs them.
 _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET})
 
 
@@ -75,7 +75,9 @@ class DescribePage(InspectPage):
         return ABSENT if ctx.replay else GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """Returns whether the list of ``kind`` objects has loaded, so an object missing from it is really gone."""
+        """Returns whether all Docker objects of the type ``kind`` have been loaded. Only then does a missing object
+        mean that it was removed.
+        """
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:
             return False

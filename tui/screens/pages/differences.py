@@ -1,4 +1,4 @@
-"""Page that lists what differs between the replayed time and now."""
+"""Page that lists the differences between a recorded past state of the cluster and its current state."""
 
 from __future__ import annotations
 
@@ -27,10 +27,13 @@ _INTERVAL = 1.0
 
 class Present(Protocol):
     async def present(self) -> Snapshot | str:
-        """Returns the state to compare with, or why it is unknown."""
+        """Returns the cluster's current state or, when replaying a file, the last state in that file.
+
+        If that state is unavailable, returns a message that says why.
+        """
 
     def follow_present(self, on_change: Callable[[], None]) -> Callable[[], None]:
-        """Calls ``on_change`` when that state changes. Returns a function that ends this."""
+        """Calls ``on_change`` whenever the live cluster's state changes. Returns a function that unsubscribes."""
 
 
 class DifferencesUi(PageUi, Protocol):

@@ -10,7 +10,10 @@ from tui.tables.disk import disk_table
 
 
 class DiskPage(ListPage):
-    """Disk usage list. It is not polled, because each request makes the engines measure every volume."""
+    """Page that lists each node's Docker disk usage, like ``docker system df``.
+
+    It does not refresh automatically, because each request makes the engines measure every volume.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, disk_table(lambda: self._uses))

@@ -21,7 +21,7 @@ from tui.widgets.lines import LinesView
 
 #: Shown in place of an object that no longer exists.
 GONE: tuple[Line, ...] = (BLANK, (("Removed.", "strong bold"),), (("esc", "strong bold"), (" to go back.", "muted")))
-#: The same in a replay, where it may not exist yet.
+#: Shown instead of ``GONE`` when replaying a recording, where the object may not have been created yet.
 ABSENT: tuple[Line, ...] = (BLANK, (("Not in the recording at this time.", "strong bold"),), GONE[-1])
 
 
@@ -29,9 +29,9 @@ class FactsPage(TextPage):
     """Text page that is redrawn whenever the cluster's state changes."""
 
     MARGIN = 1
-    """Blank cells left of the text."""
+    """Width of the left margin, in terminal columns."""
     NEEDS: frozenset[Kind] = frozenset()
-    """The object kinds needed to render the page."""
+    """The types of Docker objects, such as nodes, that must be loaded to render the page."""
 
     view: LinesView
 
@@ -104,16 +104,20 @@ class InspectPage(FactsPage):
         self.forget()
 
     def forget(self) -> None:
-        """Sets the fetched data to its initial value. Called whenever the page turns to another object."""
+        """Discards the data that ``fetch`` stored. Called when the page is created, and whenever it switches to another
+        Docker object.
+        """
         raise NotImplementedError
 
     async def fetch(self, key: Key) -> None:
-        """Fetches and stores the data. Raises ``BackendError``."""
+        """Fetches the data that the page shows about the Docker object ``key``, and stores it on the page. Raises
+        ``BackendError``.
+        """
         raise NotImplementedError
 
     @property
     def waiting(self) -> Span:
-        """The text to show in place of data that is missing."""
+        """The text to show in place of missing data: a progress message, or the error if loading failed."""
         return (self._problem, "err") if self._problem else (f"{sym('changing')} querying the engine", "chg")
 
     def open(self, location: Location, ctx: RenderContext) -> None:

@@ -18,7 +18,10 @@ from tui.text.span import Line
 
 
 class HelpUi(PageUi, Ui, Protocol):
-    """Help asks each action whether it is available, so it needs all that actions see."""
+    """The app's interface for the help page.
+
+    The help page checks which actions are available, so it also needs ``Ui``, the interface that actions use.
+    """
 
 
 class HelpPage(FactsPage):

@@ -82,11 +82,13 @@ class JournalPage(ListPage):
         return changed
 
     def _selected_command(self) -> JournalEntry | None:
-        """Returns the selected entry if it is a docker command."""
+        """Returns the selected entry in the log of changes. If that entry is not a docker command, shows a hint and
+        returns ``None``.
+        """
         entry: JournalEntry | None = self.one_row()
         if entry is not None and not entry.is_command:
-            how = "the relay service is started and ended in the Nodes view"
-            self.ui.hint(f"not a docker command: {how if entry.is_relay else 'a trace runs a fix'}")
+            how = "start or stop the relay service in the Nodes view"
+            self.ui.hint(f"not a docker command: {how if entry.is_relay else 'to repeat this fix, run a new trace'}")
             return None
         return entry
 

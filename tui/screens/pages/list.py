@@ -34,7 +34,7 @@ from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
 from tui.widgets.table import ResourceTable
 
-#: Seconds before the detail follows the cursor, so that a held arrow key does not render every row it passes.
+#: Seconds between a cursor move and the update of the detail pane, so that a held arrow key does not render every row.
 FOLLOW_DELAY = 0.03
 #: Lists without an events strip: the events list itself, and lists that events do not concern.
 _WITHOUT_EVENTS = frozenset(
@@ -50,7 +50,11 @@ class ListPage(Page):
     def __init__(
         self, location: Location, spec: TableSpec[Any], table_of: Callable[[Location], TableSpec[Any]] | None = None
     ) -> None:
-        """``table_of`` is given to the shared instance. A subclass shows only its own table, ``spec``."""
+        """Creates a page that shows the table ``spec``.
+
+        ``table_of`` is passed only for the one instance that all plain list views share. It returns the table for a
+        given view, such as services or nodes. Subclasses omit it and always show ``spec``.
+        """
         super().__init__(location, "list" if table_of else "")
         self.spec, self._table_of = spec, table_of
         self.table = ResourceTable(spec, location, id="list")
@@ -67,7 +71,7 @@ class ListPage(Page):
         self.stale = False
         """Whether the rows are stale: the engine is disconnected, or the swarm has no leader."""
         self.disconnected = False
-        """Whether the engine, and with it the event stream, is disconnected."""
+        """Whether the connection to the Docker engine is lost, so that no new events arrive."""
         self.shown: Detail | None = None
         self.shown_key: Key | None = None
         self._command = CommandReader(self, self.show_detail)
@@ -247,7 +251,11 @@ class ListPage(Page):
         self.events_rule.show(titles.events(rows), right, active=False)
 
     def reload_rows(self) -> None:
-        """Rebuilds a table whose rows do not come from the snapshot, after they have changed."""
+        """Rebuilds and redraws the table.
+
+        Pages that load their own rows, such as the list of port forwards, call this when the rows change. Tables of
+        Docker objects update automatically.
+        """
         if self.ctx is not None:
             self.table.update(self.ctx)
             self.show_all()

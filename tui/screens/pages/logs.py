@@ -70,7 +70,9 @@ class LogsPage(TextPage):
         self._outages: Outages | None = None
         self._due = False
         self._seen = (0, False)
-        """The number of lines, and whether the log had ended, when ``news`` was last called."""
+        """(number of log lines received, whether the log had ended) as of the last call of ``news``, which uses it to
+        detect new output.
+        """
         self._search_timer: Timer | None = None
         self._times, self._wrap, self._raw = True, True, False
 
@@ -369,7 +371,7 @@ class LogsPage(TextPage):
         elif any(feed.waiting for feed in feeds):
             state = (
                 (f"{sym('changing')} loading", "chg"),
-                (f", but {names} does not respond" if names else "", "warn"),
+                (f", but no response from {names}" if names else "", "warn"),
             )
         elif all(feed.unreadable for feed in feeds) and not self.buffer.received:
             state = ((f"{sym('look')} unreadable", "warn"),)
@@ -387,7 +389,7 @@ class LogsPage(TextPage):
         rate = f"{plural(round(sum(feed.rate() for feed in feeds)), 'line')}/s"
         # At 80 columns, the rate does not fit beside the key hint and the oldest timestamp.
         parts = [] if end_reason or (not self.view.follow and self.size.width < 100) else [rate]
-        # The buffer's count includes marks.
+        # `stored` also counts the marker lines that the user inserted.
         parts.append(f"{plural(min(self.buffer.stored, self.buffer.received), 'line')} buffered")
         if self.buffer.dropped:
             parts[-1] = f"last {parts[-1]}"

@@ -157,7 +157,10 @@ class OverviewPage(ListPage):
         self.body.show(lines, stale=self.stale)
 
     def _show_recap(self, ctx: RenderContext, height: int) -> None:
-        """Draws the past incidents. The first call with data starts reading them."""
+        """Draws the pane that lists past incidents, such as crashes.
+
+        If they have not been loaded yet, starts loading them as soon as the engine has responded.
+        """
         session = self.ui.session
         if self._recap is not None:
             self.recap_rule.show(

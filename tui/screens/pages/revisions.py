@@ -32,7 +32,11 @@ _SHORT_LIST = 4
 
 
 class RevisionsPage(ListPage):
-    """The list is above the comparison at every width, because it is short and changed values can be long."""
+    """Page that lists a stack's revisions (its past deploys) and shows the differences between them.
+
+    The differences are always shown below the list, never beside it, because the list is short and changed values can
+    be long.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, revisions_table(lambda: self._rows, self._marked_rows, self._compare))
@@ -108,7 +112,10 @@ class RevisionsPage(ListPage):
         return [row for row in self._rows if row.key in self.table.marks]
 
     def on_resource_table_counted(self, message: ResourceTable.Counted) -> None:
-        """Marks decide what the detail pane compares. Textual also calls the method of the base class."""
+        """Redraws the detail pane when the user marks or unmarks rows, because the pane compares the marked revisions.
+
+        There is no need to call ``super()``: Textual also calls the base class's handler.
+        """
         self.show_detail()
 
     def _roll_back(self) -> None:

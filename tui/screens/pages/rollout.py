@@ -51,7 +51,9 @@ class RolloutPage(ListPage):
         self.time = LinesView(id="time", margin=2)
         self._run: Rollout | None = None
         self._cache_key: tuple[Snapshot | None, int, str] = (None, 0, "")
-        """The inputs from which the cached rollout was computed."""
+        """The cluster state, time (in half seconds) and service ID from which the cached rollout progress, ``_run``,
+        was computed.
+        """
         self._changed_settings: dict[tuple[str, float], tuple[str, ...]] = {}
         """The settings that each update changed, by service ID and start time."""
         self._cursor_placed = False
@@ -92,7 +94,7 @@ class RolloutPage(ListPage):
         if title is None or table is None:
             return regions
         if self._small:
-            # The column titles take the place of the rule.
+            # The column titles take the place of the list's title bar.
             regions["list"] = Region(table.x, table.y - 1, table.width, table.height + 1)
             return regions
         regions["list-rule"] = title
@@ -292,9 +294,10 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def _settings_changed_by(self, run: Rollout) -> tuple[str, ...]:
-        """Returns the names of the service settings that an update changed, excluding the image.
+        """Returns the names of the service settings that a rolling update changed, excluding the image.
 
-        Empty until they are loaded, which the first call starts, or if the swarm no longer has the previous spec.
+        The first call starts loading them in the background, and the result is empty until they have loaded. It is also
+        empty if the swarm no longer has the service's previous spec.
         """
         if run.service.update is None or not run.service.previous_image:
             return ()

@@ -1,4 +1,4 @@
-"""The ``:sessions`` page, which lists the shells in the docks of all clusters."""
+"""The ``:sessions`` page, which lists the shells that the user has opened in dnet-tui, across all clusters."""
 
 from __future__ import annotations
 

@@ -104,7 +104,7 @@ class SshSettingsPage(OwnKeysPage):
 
     @property
     def form(self) -> Form:
-        """The form of the node that is shown, which must still be in the swarm."""
+        """The SSH settings form for the selected node. Must not be accessed if that node has left the swarm."""
         node, ctx = self.node, self._ctx
         assert node is not None
         assert ctx is not None
@@ -114,7 +114,11 @@ class SshSettingsPage(OwnKeysPage):
         return self._forms[node.id]
 
     def _load(self, node: Node, *, keep_edits: bool = True) -> None:
-        """Updates the form with the node's saved settings, which saving a pattern for another node can change."""
+        """Reloads the node's saved SSH settings into the form.
+
+        They can change without an edit to this form: settings saved for a name pattern, such as ``worker-*``, apply to
+        every matching node.
+        """
         form, store = self.form, self.ui.session.mappings
         edited = keep_edits and form.touched
         form.fetched = ssh.form_data(node, store.all() if store is not None else {}, target_of(self.access_status))

@@ -1,4 +1,4 @@
-"""The pane of a shell in the dock."""
+"""The page that shows an interactive shell in an embedded terminal, as a tab in the dock (the shell and log panes)."""
 
 from __future__ import annotations
 
@@ -36,7 +36,11 @@ _BADGES = {"production": (" PRODUCTION ", "bold on_prodbg"), "staging": (" STAGI
 
 
 def end_cause(target: ShellTarget, snapshot: Snapshot) -> str:
-    """Returns what happened to the place where a shell ran; empty if nothing is known to have."""
+    """Returns the likely reason why a shell ended unexpectedly, such as ``its container stopped`` or ``worker-1 is
+    down``.
+
+    Returns an empty string if the cluster's state shows no reason.
+    """
     node, task = snapshot.nodes.get(target.node_id), snapshot.tasks.get(target.task_id)
     if node is not None and node.state == "down":
         return f"{target.node} is down"
@@ -52,7 +56,11 @@ def end_cause(target: ShellTarget, snapshot: Snapshot) -> str:
 
 
 class TerminalPage(TextPage):
-    """Shows a shell. While the user is ``browsing`` its scrollback, it is a text page with the usual keys."""
+    """Page that shows an interactive shell in an embedded terminal.
+
+    While the user is browsing the scrollback (``browsing`` is true), keys scroll, search and copy the text instead of
+    going to the shell.
+    """
 
     view: TerminalView
 
@@ -100,7 +108,11 @@ class TerminalPage(TextPage):
 
     @property
     def interest(self) -> Interest:
-        """After the shell has ended, its task or container tells why, and where to open the next one."""
+        """The cluster data that this page needs kept up to date; none while the shell is running.
+
+        After the shell has ended, the page needs the state of the shell's task or container. It uses that to explain
+        why the shell ended, and to find the replacement task for a new shell.
+        """
         target = self.shell.target
         if self.shell.end is None or target.key.kind is Kind.NODE:
             return Interest()
@@ -123,7 +135,12 @@ class TerminalPage(TextPage):
         return News.ENDED if ended and shell.end is not None else News.OUTPUT if output else News.NONE
 
     def set_keys(self, prefix_presses: int | None, *, typing: bool) -> None:
-        """Shows whether keys go to this shell, and how many presses of the prefix lead to the dock's keys for it."""
+        """Updates the shell's cursor and key hints after the keyboard focus has moved.
+
+        ``typing`` says whether key presses now go to this shell. ``prefix_presses`` is how many times the user must
+        press the prefix key (as in tmux) before a command key, such as "close tab", applies to this tab. It is ``None``
+        if the user must switch to this tab first.
+        """
         self.view.typing, self._prefix_presses = typing and self.shell.end is None, prefix_presses
         self.show_state()
 
@@ -173,7 +190,10 @@ class TerminalPage(TextPage):
         self._next_paint = started + (time.monotonic() - started) / _MAX_PAINT_SHARE
 
     def fit_shell(self) -> None:
-        """Gives the shell the size of its pane, unless the pane is hidden or the real terminal shows the shell."""
+        """Resizes the shell's TTY to match its pane.
+
+        Does nothing if the pane is hidden, or if the shell is currently attached directly to the user's own terminal.
+        """
         if self.view.size.area and not self.shell.is_mirrored:
             self.shell.set_size(*self.view.size)
             self.view.update()
@@ -222,7 +242,7 @@ class TerminalPage(TextPage):
         status = (f"{sym('fail')} not responding", "err bold") if is_cut else (state, "")
         if not self.view.typing:
             return (status,)
-        return (status, ("   ", ""), (self.ui.keymap.prefix_label, "strong bold"), (" leaves", ""))
+        return (status, ("   ", ""), (self.ui.keymap.prefix_label, "strong bold"), (" to leave", ""))
 
     # The scrollback
 

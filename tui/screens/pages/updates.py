@@ -18,7 +18,11 @@ _CONCURRENCY = 6
 
 
 class UpdatesPage(ListPage):
-    """Each image is checked once per visit, because registries limit the number of requests."""
+    """Page that shows which of a stack's services have a newer image in the registry.
+
+    Each image is checked only once while the page is open, unless the user asks to check again, because registries have
+    rate limits.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, updates_table(lambda service: self._results.get(service.image)))

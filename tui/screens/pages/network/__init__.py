@@ -1,1 +1,1 @@
-"""Pages for networks and their diagnosis."""
+"""Pages for viewing and troubleshooting networks."""

@@ -40,7 +40,7 @@ _LOCATE_TIMEOUT = 10.0
 
 
 class CapturePage(ListPage):
-    """Page that lists captured packets, newest last. It scrolls along while the cursor is on the last row.
+    """Page that lists captured packets, newest last. It scrolls automatically while the cursor is on the last row.
 
     Leaving the page stops the capture. If the packets were being saved to a pcap file, that file is kept.
     """
@@ -161,7 +161,9 @@ class CapturePage(ListPage):
             self.show_state()
 
     async def _run(self, node_ids: Collection[str]) -> None:
-        """Runs the packet capture, first asking the user to allow helper containers on any nodes that need one."""
+        """Runs the packet capture. If some nodes need a privileged container for that, asks the user for permission
+        first.
+        """
         cluster, keys = self.ui.cluster, self._keys
         names = [short_name(cluster.snapshot, key) for key in keys]
         if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1):

@@ -74,7 +74,7 @@ class DoctorPage(ListPage):
         if area is not None and self._result is not None:
             needed = lines_needed(self.spec, self._result.rows(), self.ctx, area.width) + 1 if self.ctx else 0
             if area.height - needed - 1 >= len(summary(self._result, area.width - 4)):
-                # The list has no column titles, so it starts one row higher, under the rule.
+                # The list has no column titles, so its empty first row is hidden behind the title bar.
                 regions["list"] = Region(area.x, area.y - 1, area.width, needed + 1)
                 regions["rest-rule"] = Region(area.x, area.y + needed, area.width, 1)
                 regions["rest"] = Region(area.x, area.y + needed + 1, area.width, area.height - needed - 1)
@@ -187,7 +187,7 @@ class DoctorPage(ListPage):
             self.ui.hint("no fix command for this finding" if row.fault is not None else "nothing to fix here")
 
     def _fix(self) -> None:
-        """Offers to run the fix of the selected finding, and runs the checks again afterwards."""
+        """Offers to run the command that fixes the selected network problem, and runs the checks again afterwards."""
         from tui.screens.change.fix import FixOffer
 
         row, result = self.one_row(), self._result

@@ -143,7 +143,7 @@ class NamesPage(ListPage):
         result = await resolve_all(cluster, key)
         if number == self._lookup_number and self.is_mounted and self.ctx is not None:
             self._names, self._tried = result, set()
-            # No event signals that a changing record has settled.
+            # Docker sends no event when a DNS record has finished propagating, so look it up again later.
             self._outdated |= any(row.state is NameState.CHANGING for row in result.rows)
             self.reload_rows()
 

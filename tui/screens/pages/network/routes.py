@@ -16,7 +16,10 @@ from tui.tables.network.routes import RouteRow, routes_table
 
 
 class RoutesPage(ListPage):
-    """The proxies' configuration files are read on each visit, and again when a proxy changes."""
+    """Page that lists the HTTP routes of the cluster's reverse proxies, such as Traefik.
+
+    The proxies' configuration files are read each time the page opens, and again when a proxy changes.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, routes_table(lambda: self._files))
@@ -27,7 +30,11 @@ class RoutesPage(ListPage):
 
     @property
     def interest(self) -> Interest:
-        """The tasks of the proxies show where their files are."""
+        """The cluster data that this page needs kept up to date.
+
+        It includes the tasks of the reverse proxy services, which tell from which node to read each proxy's
+        configuration files.
+        """
         interest = super().interest
         return replace(interest, services=interest.services | self._proxy_ids)
 
@@ -61,4 +68,4 @@ class RoutesPage(ListPage):
         if row is not None and row.url:
             self.ui.go(Location("trace", argument=row.url))
         elif row is not None:
-            self.ui.hint("its rule names no single URL: type :trace URL")
+            self.ui.hint("this route has no single URL to test: type :trace URL")

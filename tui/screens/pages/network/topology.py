@@ -29,7 +29,9 @@ from tui.widgets.scrolling import MOVES
 
 
 class TopologyPage(Page):
-    """Shows the service-by-network matrix, with a detail pane beside or below it."""
+    """Page with a matrix that shows which services are attached to which networks, and a detail pane beside or below
+    it.
+    """
 
     filterable = True
 

@@ -38,14 +38,15 @@ _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 _MAX_AGE = 10.0
 #: Seconds to wait for the lists of containers.
 _LISTING_TIME = 1.5
-#: A fix that restarts an engine replaces its tasks. How often the trace waits for them, and for how many seconds.
+#: A fix that restarts an engine also replaces the tasks on that node. While they are starting, the trace is retried:
+#: at most this many times, and this many seconds apart.
 _RETRIES_AFTER_FIX, _RETRY_INTERVAL = 5, 3.0
 #: Lines of a fix's output that are shown above the repeated trace.
 _MAX_OUTPUT = 6
 
 
 class TraceUi(ShellUi, ChangeUi, Protocol):
-    """What the trace page uses of its workspace."""
+    """The app's interface for the connectivity test page, which also opens shells and runs docker commands."""
 
 
 class TracePage(FactsPage):
@@ -64,11 +65,15 @@ class TracePage(FactsPage):
         self._test = TaskSlot()
         self._fixing = TaskSlot()
         self._fix_result: FixResult | None = None
-        """The result of the fix after which the trace was repeated."""
+        """The exit code and output of the fix command that the user has just run, shown above the repeated connectivity
+        test; otherwise ``None``.
+        """
         self._report: TraceReport | None = None
         self._problem = ""
         self._asking = False
-        """Whether the trace is waiting for permission to start helper containers."""
+        """Whether the connectivity test is waiting for the user's permission to start privileged containers on the
+        nodes.
+        """
         self._acts |= {
             "trace-again": self._start_trace,
             "trace-fix": self._fix,
@@ -130,7 +135,9 @@ class TracePage(FactsPage):
         return self.location.scope[-1] if self.location.scope else None
 
     async def _containers_listed(self) -> None:
-        """Waits briefly for the containers of the connected nodes: the destination may be one of them."""
+        """Waits briefly until the container lists of all connected nodes have loaded, because the test's destination
+        may be one of those containers.
+        """
         cluster, deadline = self.ui.cluster, time.monotonic() + _LISTING_TIME
         while time.monotonic() < deadline:
             snapshot = cluster.snapshot
@@ -196,7 +203,9 @@ class TracePage(FactsPage):
         return f"{'-'.join(('trace', *names, target))}.txt"
 
     def _fix(self) -> None:
-        """Offers to run the fix of the report on screen, and repeats the trace afterwards."""
+        """Offers to run the command that fixes the problem found by the connectivity test, and repeats the test
+        afterwards.
+        """
         from tui.screens.change.fix import FixOffer
 
         report, ends = self._report, (self.location.scope, self.location.argument)
@@ -217,7 +226,7 @@ class TracePage(FactsPage):
 
         def on_changed(result: FixResult | None) -> bool:
             if is_shown() and service is not None and not _is_running(self.ui.cluster.snapshot, task):
-                self.ui.go(replace(self.location, scope=(service,)), replace=True)  # the fix has replaced the source
+                self.ui.go(replace(self.location, scope=(service,)), replace=True)  # the source task was replaced
             elif is_shown():
                 self._start_trace(result)
             elif self._report is report:
@@ -243,7 +252,7 @@ class TracePage(FactsPage):
         if self._source is None or isinstance(parsed, str):
             self.ui.hint("the trace of a URL cannot be reversed")
             return
-        # The report knows what an alias or an address stands for.
+        # If the destination is an alias or an IP address, the report has the name that it resolved to.
         names = (
             (parsed[0], self._report.target.rpartition(":")[0] or self._report.target) if self._report else parsed[:1]
         )
@@ -261,7 +270,9 @@ class TracePage(FactsPage):
 
 
 def _task_of(snapshot: Snapshot, key: Key | None) -> Task | None:
-    """Returns the task that ``key`` or its container is, if any."""
+    """Returns the Swarm task for ``key``, which may identify either the task or the task's container. Returns ``None``
+    for any other key.
+    """
     if key is None:
         return None
     container = snapshot.containers.get(key.id)

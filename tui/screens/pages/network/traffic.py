@@ -41,7 +41,10 @@ _PATH_ROWS = 3
 
 class TrafficUi(PageUi, Protocol):
     traffic: Callable[[bool], Traffic | None]
-    """Set by this page, so that every render context has its samples."""
+    """Returns the sampled network connections between services or, if its argument is true, between tasks.
+
+    ``TrafficPage`` sets this attribute, and the app passes it on to the rendering code.
+    """
 
 
 class TrafficPage(ListPage):
@@ -133,7 +136,7 @@ class TrafficPage(ListPage):
 
     def frame(self, frame: Frame) -> None:
         changes = frame.changes
-        if changes is None and frame.ctx.replay:  # it has moved to another time
+        if changes is None and frame.ctx.replay:  # the replay has moved to another time
             self._samples.clear()
         elif changes is not None:
             self._outdated |= changes.traffic or bool(changes.kinds & _ADDRESS_KINDS)

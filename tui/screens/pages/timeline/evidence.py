@@ -1,4 +1,4 @@
-"""The page of one incident: its cause and effects, and the list of its evidence."""
+"""Page for one incident, such as a crash: its cause, its effects, and the supporting events and log lines."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ from tui.text.symbols import sym
 
 
 class IncidentPage(ListPage):
-    """``location.argument`` is the incident's ID. The description takes the place of the detail pane."""
+    """Page that describes one incident, such as a crash, and lists the evidence for it below the description.
+
+    ``location.argument`` is the incident's ID.
+    """
 
     ui: TimelineUi
 
@@ -67,7 +70,11 @@ class IncidentPage(ListPage):
         self.ui.timeline.unfollow(self._on_reading)
 
     def _find_incident(self) -> None:
-        """Keeps the incident as it was if the cluster has forgotten it since."""
+        """Looks up this page's incident in the latest timeline.
+
+        If the timeline no longer has the incident, for example because Docker has discarded old tasks, the page keeps
+        showing the version that it loaded earlier.
+        """
         rows = incident_rows(self.ui.timeline.timeline)
         self._row = next((row for row in rows if row.incident.id == self.location.argument), self._row)
 
@@ -102,7 +109,9 @@ class IncidentPage(ListPage):
             self.ui.replay_at(row.observation.at, next(iter(self._row.incident.lanes), None))
 
     def _report(self, ctx: RenderContext) -> str:
-        """Returns the description and the listed evidence as text."""
+        """Returns the incident's description and the evidence rows that pass the filter as plain text, for copying or
+        saving.
+        """
         observations = (row.observation for row in self.table.rows_shown)
         evidence = [
             (("  ".join(filter(None, (stamp(seen.at), seen.source, seen.node, clean(seen.text)))), ""),)

@@ -1,4 +1,4 @@
-"""The page that lists the gaps of the timeline."""
+"""Page that lists the periods for which the incident timeline is missing data, with the reason for each."""
 
 from __future__ import annotations
 

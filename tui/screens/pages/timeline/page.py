@@ -1,4 +1,7 @@
-"""The ``:timeline`` page: a lane for each node and service on a time axis, and the list of incidents below."""
+"""The ``:timeline`` page: a chart of incidents over time, with the list of those incidents below it.
+
+The chart has one row, called a lane, for each node and service.
+"""
 
 from __future__ import annotations
 
@@ -41,11 +44,15 @@ from tui.widgets.scrolling import MOVES, lines_for_step
 
 #: Minimum number of rows below the lanes for which a narrow screen always shows the detail pane.
 _TALL = 20
-_TOO_EARLY = "the timeline reaches back one week"
+_TOO_EARLY = "the timeline only goes back one week"
 
 
 class TimelinePage(ListPage):
-    """The time cursor follows the selected incident, until the user moves it on the lanes."""
+    """Page with a chart of incidents over time, one row per node or service, and the list of incidents below it.
+
+    Selecting an incident in the list moves the chart's cursor to the time of that incident. The user can also focus the
+    chart and move its cursor directly.
+    """
 
     ui: TimelineUi
 
@@ -59,17 +66,24 @@ class TimelinePage(ListPage):
         self._name_width = 0
         self._window = TimeWindow(0, DEFAULT_SPAN)
         self._latest = self._at = 0.0
-        """The end of the last reading, and the time under the cursor."""
+        """``_latest`` is the time up to which incidents have been loaded. ``_at`` is the time at the chart's cursor."""
         self._lane: Key | None = None
         self._followed: Key | None = None
-        """The incident to which the time cursor last moved."""
+        """The key of the incident to whose start time the chart's cursor was last moved."""
         self._describes_lane = False
-        """Whether the detail pane is about the cursor on the lanes, because they had the focus after the list."""
+        """Whether the detail pane describes the chart cell under the cursor, rather than the incident selected in the
+        list.
+
+        True if the chart had the focus more recently than the list.
+        """
         self._replayed: float | None = None
-        """The replayed time to which the time cursor last moved."""
+        """When replaying a recording: the playback position to which the chart's cursor was last moved."""
         self._opened_with: str | None = None
         self._fits = False
-        """Whether the window is fitted to the incidents: until the user chooses a period or moves on the lanes."""
+        """Whether the chart's time range is adjusted automatically to fit the incidents.
+
+        This stops once the user chooses a time range or moves the chart's cursor.
+        """
         self._acts |= {
             "timeline-replay": self._replay,
             "timeline-zoom-in": partial(self._zoom, -1),
@@ -108,7 +122,7 @@ class TimelinePage(ListPage):
         if shape.only_detail or height - top < 3:
             top = 0
         elif shape.detail_height and self.ui.detail_size == "normal" and height - top < _TALL:
-            # The incidents need the room, unless the user is asking what a cell means.
+            # Hide the detail pane to make room for the incidents, unless it is describing a cell of the chart.
             shape = Layout(detail_height=min(shape.detail_height, 5) if self._describes_lane else 0)
         areas = list_areas(width, height - top, shape, 0)
         if "line" in areas:
@@ -121,7 +135,9 @@ class TimelinePage(ListPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """``location.argument`` is the start of the period as the user types it, or empty for the default."""
+        """Shows the timeline. ``location.argument`` is the start time as the user typed it, such as ``2h``, or empty
+        for the default time range.
+        """
         reader, since = self.ui.timeline, None
         if location.since is None or location.argument != self._opened_with:
             self._opened_with = location.argument
@@ -167,7 +183,11 @@ class TimelinePage(ListPage):
 
     @property
     def current_location(self) -> Location:
-        """``since`` tells ``open`` that the user is coming back, so that the period stays as it was."""
+        """The page's view state, which is passed to ``open`` when the user navigates back to this page.
+
+        Its ``since`` field is set only as a signal: when ``open`` sees it, it keeps the current time range instead of
+        resetting it.
+        """
         return replace(super().current_location, since=("", self._window.span, None))
 
     @property
@@ -198,7 +218,8 @@ class TimelinePage(ListPage):
             self._timeline, self._rows = timeline, incident_rows(timeline)
         if timeline is not None and timeline.until > self._latest:
             if self._window.end >= self._latest - 1:
-                # The window follows the present. It grows rather than lose the cursor or the start of the period.
+                # Move the end of the time range to the present. Keep its start where it is if moving it would hide
+                # the cursor or the start of the loaded period.
                 start = self._window.start
                 if start > timeline.since + 1:
                     start = min(start + timeline.until - self._latest, self._at)
@@ -215,7 +236,9 @@ class TimelinePage(ListPage):
             self.ui.redraw_footer()
 
     def _select_lanes(self) -> None:
-        """Shows the lanes of the listed incidents, and those whose name passes the filter."""
+        """Chooses which nodes and services get a row in the chart: those involved in a listed incident, and those whose
+        name matches the filter.
+        """
         ctx, row_filter, faults = self.ctx, self._filter, self.location.faults
 
         def keeps(lane: Lane) -> bool:
@@ -259,7 +282,7 @@ class TimelinePage(ListPage):
 
     def _show_lanes(self) -> None:
         if chart := self._chart:
-            # The worst lanes stay in view until the user moves a cursor.
+            # Do not scroll until the user moves a cursor, so that the lanes with the worst incidents stay visible.
             self.lanes.show(chart, self._lane_index, reveal=self._describes_lane or self.table.left_key is not None)
 
     def _move_cursor_to(self, at: float) -> None:
@@ -315,7 +338,11 @@ class TimelinePage(ListPage):
         return spaced(progress or self._title_keys(), lanes if timeline else "", f"last {span}" if is_current else span)
 
     def _title_keys(self) -> Line:
-        """Returns the keys that the footer lacks: in a replay, it has no room for zooming."""
+        """Returns key hints for the chart's title bar: moving the time cursor, and panning.
+
+        When replaying a recording, the zoom keys are shown instead of the pan keys, because the footer then has no room
+        for them.
+        """
         if self.location.filter or self.edit is not None:
             return ()
         key = self.ui.keymap.key
@@ -334,9 +361,11 @@ class TimelinePage(ListPage):
         return spaced(faults, f"{count} since {moment(self._timeline.since, ctx.now, seconds=False)}")
 
     def _notes(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the rows below the incidents that say what is missing from them."""
+        """Returns the warnings shown below the list of incidents, such as that some incidents may be missing because a
+        node is unreachable.
+        """
         if self._describes_lane and self.pane_layout.detail_height:
-            return ()  # the detail pane says it, and has taken the room
+            return ()  # the detail pane takes up this space, and also mentions missing data
         timeline, key = self._timeline, self.ui.keymap.key
         rows = wrapped(self.ui.timeline.problem, cells, "warn", limit=2)
         if timeline is not None and timeline.gaps:
@@ -356,10 +385,10 @@ class TimelinePage(ListPage):
         if timeline is None:
             return "The timeline could not be read.", ""
         zoom = self.ui.keymap.key("timeline.zoom-out")
-        further = f"{zoom} zooms out and reads further back." if zoom else ""
+        further = f"Press {zoom} to zoom out and load older data." if zoom else ""
         if timeline.pending:
-            return "No incidents so far.", "Nodes are still being read."
-        return ("No incidents in what is known.", further) if timeline.gaps else ("No incidents.", further)
+            return "No incidents so far.", "Still loading the nodes' logs."
+        return "No incidents found, but some data is missing." if timeline.gaps else "No incidents.", further
 
     # Keys
 
@@ -376,7 +405,10 @@ class TimelinePage(ListPage):
         return True
 
     def _select(self, lane: int | None, cell: int | None) -> None:
-        """Moves the cursor on the lanes. ``None`` keeps the current lane or time."""
+        """Moves the chart's cursor to the row ``lane`` (a node or service) and the column ``cell`` (a time).
+
+        Pass ``None`` for either to keep the current row or column.
+        """
         self._fits = False
         if lane is not None and self._histories:
             self._lane = self._histories[max(0, min(lane, len(self._histories) - 1))].lane.key
@@ -390,7 +422,9 @@ class TimelinePage(ListPage):
         self.show_rules()
 
     def _focus(self, pane: Widget) -> None:
-        """Unlike ``Widget.focus``, takes effect before the next key."""
+        """Focuses ``pane`` immediately. ``Widget.focus`` is deferred, so the next key press could still go to the
+        previous pane.
+        """
         self.screen.set_focus(pane)
         self._note_focus()
 
@@ -400,7 +434,7 @@ class TimelinePage(ListPage):
     def _move_time(self, step: int) -> None:
         chart = self._chart
         if chart is None or "lanes" not in self.regions(*self.size):
-            self.ui.hint("the window is too small for the lanes")
+            self.ui.hint("the window is too small for the timeline chart")
             return
         self._focus(self.lanes)
         if 0 <= chart.cursor + step < chart.cells:
@@ -438,7 +472,10 @@ class TimelinePage(ListPage):
         self.show_rules()
 
     def _show_period(self, window: TimeWindow) -> None:
-        """Moves the window, and reads further back if it needs that: at least twice as far, to read seldom."""
+        """Sets the chart's time range, and loads older incidents if the range starts before the loaded period.
+
+        Each such load at least doubles the loaded period, up to the maximum, so that scrolling back needs few loads.
+        """
         self._window, since = window.within(self._latest), self.ui.timeline.since
         self._fits = False
         if self._window.start < since - 1:

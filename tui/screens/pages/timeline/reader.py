@@ -1,4 +1,4 @@
-"""Reads a cluster's timeline in the background, and keeps it current while a page shows it."""
+"""Loads a cluster's timeline of incidents in the background, and refreshes it while a page shows it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.frame import states
 from tui.screens.protocol import PageUi
 from tui.screens.tasks import TaskSlot
 
-#: Seconds between readings while the cluster changes, and while it does not. A reading runs commands on the nodes.
+#: Seconds between refreshes while the cluster is changing, and while it is idle. A refresh runs commands on the nodes.
 MIN_INTERVAL, MAX_INTERVAL = 5.0, 60.0
 #: Maximum share of the time that is spent reading.
 _TIME_SHARE = 0.1
@@ -45,7 +45,12 @@ async def until_loaded(ui: PageUi) -> None:
 async def readings(
     ui: PageUi, since: float, until: float, *, node_logs: bool, on_problem: Callable[[str], object]
 ) -> AsyncIterator[Timeline]:
-    """Yields ever more complete timelines. If the recording cannot be opened, reports that and does without it."""
+    """Loads the cluster's incidents between ``since`` and ``until``. Yields partial timelines as the nodes respond, and
+    the complete timeline last.
+
+    If the history saved by ``dnet-tui record`` cannot be opened, passes the error message to ``on_problem`` and
+    continues with the other sources.
+    """
     from backends.timeline.reading import read_timeline
 
     recording = None
@@ -67,7 +72,11 @@ async def readings(
 
 
 def with_earlier(partial: Timeline, earlier: Timeline) -> Timeline:
-    """Completes a reading that still waits for nodes with an earlier one, so that no incident vanishes meanwhile."""
+    """Merges ``partial``, a timeline for which some nodes have not responded yet, with ``earlier``, the previously
+    loaded timeline.
+
+    This keeps incidents from disappearing from the screen during a refresh.
+    """
     known = {incident.id: incident for incident in earlier.incidents if incident.start >= partial.since}
     for incident in partial.incidents:
         if not earlier.since <= incident.start <= earlier.until or incident.started_earlier:
@@ -80,17 +89,22 @@ def with_earlier(partial: Timeline, earlier: Timeline) -> Timeline:
 
 
 class TimelineReader:
-    """Holds a workspace's timeline, which the timeline page shares with the pages that it opens."""
+    """Loads, caches and refreshes one cluster's timeline of incidents. The timeline page and its subpages share one
+    instance.
+    """
 
     def __init__(self, ui: TimelineUi) -> None:
         self._ui = ui
         self.timeline: Timeline | None = None
         self.since = 0.0
-        """The start of the period that is being read."""
+        """The Unix time from which incidents are loaded."""
         self.problem = ""
-        """Why the last reading failed, or lacks the recording."""
+        """Error message from the last attempt to load the timeline; empty if there was no error.
+
+        Also set if the timeline was loaded, but the history saved by ``dnet-tui record`` could not be opened.
+        """
         self.is_reading = False
-        """Whether a reading that the user asked for is in progress. Periodic ones do not count."""
+        """Whether the timeline is loading at the user's request. False during automatic refreshes."""
         self._listener: Callable[[], None] | None = None
         self._task = TaskSlot()
 
@@ -102,25 +116,32 @@ class TimelineReader:
 
     @property
     def is_recorded(self) -> bool:
-        """Whether some of the period can be replayed."""
+        """Whether ``dnet-tui record`` has recorded at least part of the timeline's period, so that the user can replay
+        that part.
+        """
         return self.timeline is not None and bool(self.timeline.recorded)
 
     def follow(self, listener: Callable[[], None], since: float | None = None) -> None:
-        """Calls ``listener`` after each change, until ``unfollow``. With ``since``, starts a new reading from then."""
+        """Keeps the timeline up to date and calls ``listener`` after each update, until ``unfollow`` is called.
+
+        If ``since`` is given, reloads the timeline with that start time.
+        """
         self._listener = listener
         if since is not None or not self._task.running:
             self.since, self.is_reading = self.since if since is None else since, True
             self._task.replace(self._ui.start_task(self._run(), "timeline"))
 
     def unfollow(self, listener: Callable[[], None]) -> None:
-        """Lets a reading in progress finish, but starts no other."""
+        """Stops calling ``listener``, and stops refreshing the timeline. A refresh that is already in progress still
+        finishes.
+        """
         if self._listener == listener:
             self._listener = None
 
     async def _run(self) -> None:
         await until_loaded(self._ui)
         if self._ui.cluster.nodes is not None:
-            self._ui.cluster.nodes.connect_all()  # a reading waits only for the nodes that have been contacted
+            self._ui.cluster.nodes.connect_all()  # loading waits only for nodes that have a connection attempt
         while self._listener is not None:
             started, nodes, activity = time.monotonic(), self._connected(), self._activity()
             if self._ui.on_screen or self.is_reading:
@@ -131,7 +152,11 @@ class TimelineReader:
             await self._wait(pause, nodes, activity)
 
     async def _wait(self, pause: float, nodes: frozenset[str], activity: object) -> None:
-        """Waits until another node is connected, or for ``pause`` seconds and then until the cluster has changed."""
+        """Waits until the timeline should be refreshed.
+
+        Returns as soon as a node that is not in ``nodes`` connects. Otherwise waits at least ``pause`` seconds, and
+        then until something changes in the cluster, but at most ``MAX_INTERVAL`` seconds in total.
+        """
         cluster = self._ui.cluster
         if not await wait_until(cluster, lambda: bool(self._connected() - nodes), pause):
             await wait_until(

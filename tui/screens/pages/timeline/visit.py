@@ -1,4 +1,4 @@
-"""Reads what happened since the user last looked at a cluster, and notes that they are looking now."""
+"""Loads the incidents that occurred since the user last viewed a cluster, and saves the time of the current visit."""
 
 from __future__ import annotations
 
@@ -25,9 +25,11 @@ class VisitUi(TimelineUi, Protocol):
 
 
 async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Callable[[], bool]) -> None:
-    """Passes the recap to ``show``. Once it ``is_shown``, stores the time of this visit until the cluster is closed.
+    """Loads the incidents that occurred since the user last viewed this cluster, and passes them to ``show``.
 
-    Only key presses prolong a visit: a screen that is left open overnight is not being looked at.
+    Once ``is_shown()`` confirms that they have been on screen, keeps saving the time of the user's last activity, until
+    the cluster is closed. Only key presses count as activity, because nobody is looking at a screen that is left open
+    overnight.
     """
     session = ui.session
     await until_loaded(ui)
