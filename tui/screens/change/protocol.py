@@ -16,7 +16,7 @@ class ChangeUi(PageUi, Protocol):
     def change_flow(self) -> ChangeFlow: ...
 
     def show_toast(self, text: str, style: str = "err", *, replace: bool = False) -> None:
-        """Shows a pop-up message until the user presses a key. With ``replace``, earlier pop-up messages are removed."""
+        """Shows a pop-up message until the user presses a key. With ``replace``, earlier messages are removed."""
 
 
 class ChangeDialogUi(ChangeUi, OverlayUi, Protocol):
