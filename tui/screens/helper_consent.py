@@ -42,7 +42,7 @@ async def prepare_node_access(
     if not await ui.prompts.reach(nodes, optional=optional):
         return False
     accesses = await cluster.inside.check_access(nodes)
-    need_helper = [one.node_id for one in accesses if one.needs_helper]
+    need_helper = [access.node_id for access in accesses if access.needs_helper]
     decided = cluster.inside.helpers is not None if optional else cluster.inside.helpers
     if decided or ui.session.readonly or not need_helper:
         return True
@@ -80,7 +80,7 @@ class HelperConsentDialog(Dialog):
         self._command = (
             equivalent_command(engine.api_version, rootless=engine.rootless) if engine else equivalent_command()
         )
-        self._need_helper = [one for one in accesses if one.needs_helper]
+        self._need_helper = [access for access in accesses if access.needs_helper]
 
     def title(self) -> str:
         if len(self._need_helper) == 1:
@@ -100,11 +100,11 @@ class HelperConsentDialog(Dialog):
             (PrivilegeMethod.SUDO, "via sudo"),
             (PrivilegeMethod.ROOT, "as root"),
         ):
-            group = [one for one in self._accesses if one.method is method and (method or one.needs_helper)]
+            group = [access for access in self._accesses if access.method is method and (method or access.needs_helper)]
             if group:
                 names = listing(sorted(map(self._name, group)), max_items=8)
                 sheet.fact(plural(len(group), "node"), names, "  ", (label, "strong bold"))
-        skipped = [one for one in self._accesses if one.method is None and not one.needs_helper]
+        skipped = [access for access in self._accesses if access.method is None and not access.needs_helper]
         for access in skipped[:_MAX_SKIPPED]:
             name = self._name(access)
             why = access.problem.partition(": ")[0]

@@ -93,7 +93,7 @@ class LogSourcesDialog(Dialog):
             case "n":
                 snapshot, replicas = self._ui.cluster.snapshot, page.replicas
                 node = _node_of(snapshot, replicas.get(name, ""))
-                same = frozenset(one for one in names if _node_of(snapshot, replicas.get(one, "")) == node)
+                same = frozenset(other for other in names if _node_of(snapshot, replicas.get(other, "")) == node)
                 page.select_replicas(
                     page.selected_replicas - same if same <= page.selected_replicas else page.selected_replicas | same
                 )

@@ -73,13 +73,13 @@ class ReplicaPicker(Dialog):
         before = self._choice[self._row] if self._choice and self._row >= 0 else self._missing
         self._choice = () if isinstance(targets, str) else targets
         if before is not None:
-            self._select(lambda one: one.is_same(before), f"{before.name} no longer exists; choose another.")
+            self._select(lambda replica: replica.is_same(before), f"{before.name} no longer exists; choose another.")
             self._missing = before if self._row < 0 else None
         self._why = targets if isinstance(targets, str) else ""
 
     def _select(self, matches: Callable[[ExecTarget], bool], missing_message: str) -> None:
         self._missing = None
-        self._row = next((i for i, one in enumerate(self._choice) if matches(one)), -1)
+        self._row = next((i for i, replica in enumerate(self._choice) if matches(replica)), -1)
         self._missing_message = missing_message if self._row < 0 else ""
 
     def buttons(self) -> Sequence[Button]:
@@ -105,7 +105,9 @@ class ReplicaPicker(Dialog):
             self._ui.close_dialog(self)
             self._ui.edit_command(f"all {name_of(self._ui.cluster.snapshot, self._key)} -- ")
         elif character and character.isdigit():
-            self._select(lambda one: str(one.slot) == character, f"There is no replica {character}; choose another.")
+            self._select(
+                lambda replica: str(replica.slot) == character, f"There is no replica {character}; choose another."
+            )
         else:
             return False
         return True

@@ -144,7 +144,7 @@ class HostKeyList(ConfirmDialog):
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
-            self._ui.copy("".join(f"{one.what}\n" for one in self._questions), "the fingerprints")
+            self._ui.copy("".join(f"{question.what}\n" for question in self._questions), "the fingerprints")
         return key == "c"
 
 

@@ -70,8 +70,8 @@ def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
 
     Testing from a node imitates a client outside the swarm.
     """
-    nodes = sorted(one.name for one in snapshot.nodes.values() if one.state == "ready")
-    services = sorted(one.name for one in snapshot.services.values())
+    nodes = sorted(node.name for node in snapshot.nodes.values() if node.state == "ready")
+    services = sorted(service.name for service in snapshot.services.values())
     return [
         *(TraceSuggestion(name, "node (as external client)") for name in nodes),
         *(TraceSuggestion(n, "service") for n in services),
@@ -124,7 +124,7 @@ class TracePrompt(Prompt):
         candidates = (
             suggest_targets(self._snapshot, self._key) if self._key is not None else suggest_sources(self._snapshot)
         )
-        return [one for one in candidates if typed in one.text.lower()]
+        return [candidate for candidate in candidates if typed in candidate.text.lower()]
 
     @property
     def _chosen(self) -> str:
@@ -148,7 +148,7 @@ class TracePrompt(Prompt):
         suggestions = self._suggestions()
         first = max(0, min(self._at - _MAX_SUGGESTIONS + 1, len(suggestions) - _MAX_SUGGESTIONS))
         listed = suggestions[first : first + _MAX_SUGGESTIONS]
-        names = max((width(one.text) for one in listed), default=0)
+        names = max((width(suggestion.text) for suggestion in listed), default=0)
         for number, suggestion in enumerate(listed, first):
             selected = number == self._at and not (self._edit.text and self._at == 0)
             name = (suggestion.text.ljust(names), "strong bold" if selected else "")

@@ -51,7 +51,7 @@ class ActiveChanges:
         from backends.change.run.shutdown import unfinished_titles
 
         half_done = unfinished_titles()
-        sent, dropped = [], [f"{one.note()}: not sent; will be discarded." for one in self.planned]
+        sent, dropped = [], [f"{prompt.note()}: not sent; will be discarded." for prompt in self.planned]
         for change in self.sent:
             if change.awaiting_answer:
                 dropped.append(f"{change.title}: awaiting confirmation; nothing was sent.")

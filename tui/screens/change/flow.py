@@ -214,7 +214,7 @@ class ChangeFlow:
             if not await ui.prompts.reach(node.id for node in nodes if node is not None):
                 raise PlanningCancelled
             batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
-            if await self._reached_more(change.request, batch):
+            if await self._connect_more_nodes(change.request, batch):
                 batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
         except PlanningCancelled:
             self._cancelled("cancelled, nothing was sent", change)
@@ -236,7 +236,7 @@ class ChangeFlow:
             self._conflict(conflict, change)
         elif plan.errors and not plan.fatal and change.merged is None:
             self._refused(format_error(plan.errors[0]), change, plan.errors[0].flag)
-        elif batch.whole.changes or change.on.done is not None or _has_remarks(plan):
+        elif batch.whole.changes or change.on.done is not None or _has_deploy_notes(plan):
             return batch
         elif batch.whole.compiled.unchanged and is_watched(change.request):
             return batch  # nothing is sent, but its services may be failing
@@ -264,7 +264,7 @@ class ChangeFlow:
         self._cancelled("", change)  # a form can be edited and sent again
         self._ui.prompts.offer(FileErrorDialog(self._ui, errors, retry))
 
-    async def _reached_more(self, request: Request, batch: Batch | tuple[FlagError, ...]) -> bool:
+    async def _connect_more_nodes(self, request: Request, batch: Batch | tuple[FlagError, ...]) -> bool:
         """Connects to more nodes if the command names an object, such as a container, that was not found on the nodes
         connected so far.
 
@@ -287,7 +287,9 @@ class ChangeFlow:
             return await prepare_atomic(self.changer, request, expected=change.targets)
         if isinstance(request, RequestSequence):
             batch = await prepare_all(self.changer, request.parts, expected=change.targets)
-            return replace(batch, whole=_with_left_out(batch.whole, change)) if isinstance(batch, Batch) else batch
+            return (
+                replace(batch, whole=_with_skipped_warning(batch.whole, change)) if isinstance(batch, Batch) else batch
+            )
         changer = self.changer
         if change.merged is not None:
             prepared: Prepared | tuple[FlagError, ...] = await changer.prepare_merged(change.merged)
@@ -299,7 +301,7 @@ class ChangeFlow:
             prepared = await changer.prepare(request, expected=change.targets)
         if not isinstance(prepared, Prepared):
             return prepared
-        prepared = _with_left_out(prepared, change)
+        prepared = _with_skipped_warning(prepared, change)
         return Batch(((changer, prepared),), prepared)
 
     # Confirmation
@@ -322,7 +324,7 @@ class ChangeFlow:
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)
         )
-        if not whole.changes and _has_remarks(whole.plan) and not await ui.prompts.confirmed(question):
+        if not whole.changes and _has_deploy_notes(whole.plan) and not await ui.prompts.confirmed(question):
             self._cancelled(f"nothing changes{_skipped_commands(change.then, '; ')}", change)
             return False
         if whole.changes and needs_confirmation and not await ui.prompts.confirmed(question):
@@ -354,7 +356,7 @@ class ChangeFlow:
         ui, plan, several = self._ui, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
         # Without a confirmation, the user has not seen the plan's warnings yet.
-        was_shown = bool(plan.services) if batch.whole.changes else _has_remarks(plan)
+        was_shown = bool(plan.services) if batch.whole.changes else _has_deploy_notes(plan)
         unseen = plan.all_warnings if plan.verdict is ConfirmationLevel.DO and not was_shown else ()
         seen = {*plan.all_warnings} - {*unseen}
         warned: list[str] = []
@@ -542,7 +544,7 @@ def _is_long(plan: Plan) -> bool:
     )
 
 
-def _has_remarks(plan: Plan) -> bool:
+def _has_deploy_notes(plan: Plan) -> bool:
     """Returns whether ``plan`` is the preview of a ``dnet-tui deploy`` command that has warnings or notes about the
     Compose file.
 
@@ -563,7 +565,7 @@ def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
     return Outcome(prepared.plan.request, OutcomeState.CONFLICT, message, retry=prepared.compiled)
 
 
-def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
+def _with_skipped_warning(prepared: Prepared, change: _Change) -> Prepared:
     """Adds a warning to ``prepared.plan`` if the command skips some of the rows that the user selected."""
     if not change.left_out:
         return prepared

@@ -14,17 +14,17 @@ from tui.screens.protocol import PageUi
 async def report_newer_images(ui: PageUi, keys: Sequence[Key]) -> None:
     """Checks the registries for newer images of the given services, containers or images, and shows the result."""
     objects = [get(ui.cluster.snapshot, key) for key in keys]
-    candidates = [one for one in objects if isinstance(one, Service | Container | Image)]
+    candidates = [obj for obj in objects if isinstance(obj, Service | Container | Image)]
     ui.hint(f"checking the registry for {plural(len(candidates), 'image')}")
     results = await compare(ui.cluster, candidates)
     newer, unknown = (
-        [one for one in results if one.newer],
-        [f"{one.name}: {one.problem}" for one in results if one.problem],
+        [result for result in results if result.newer],
+        [f"{result.name}: {result.problem}" for result in results if result.problem],
     )
     ui.hint("")
     if newer:
-        images = sorted({one.image for one in newer})
-        names = sorted({one.name for one in newer} - {*images})
+        images = sorted({result.image for result in newer})
+        names = sorted({result.name for result in newer} - {*images})
         advice = {
             Kind.SERVICE: f"update with :image {newer[0].name} {newer[0].image}",
             Kind.IMAGE: "pull it again, or run :fetch to pull it on all nodes",
@@ -35,4 +35,4 @@ async def report_newer_images(ui: PageUi, keys: Sequence[Key]) -> None:
     elif unknown:
         ui.show_message(f"{listing(unknown)}.", bad=True)
     else:
-        ui.show_message(f"{listing([one.name for one in results])}: no newer image")
+        ui.show_message(f"{listing([result.name for result in results])}: no newer image")

@@ -67,10 +67,10 @@ class NodeDialog(Dialog):
             previews = (
                 [LinePreview(option.description)]
                 if option.description
-                else [preview_line(one, ctx.snapshot) for one in option.lines]
+                else [preview_line(command, ctx.snapshot) for command in option.lines]
             )
             preview = next(
-                (one for one in previews if one.invalid), LinePreview(" ".join(one.text for one in previews))
+                (part for part in previews if part.invalid), LinePreview(" ".join(part.text for part in previews))
             )
             out += [
                 BLANK,

@@ -30,7 +30,7 @@ class PlanDialog(ConfirmDialog):
         self._plan = plan = prepared.plan
         typed = plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM)
         super().__init__(ui, answer, plan.confirmation_text if typed else None)
-        self._milder = verb_of(plan.request).safer_alternative(plan.request)
+        self._safer = verb_of(plan.request).safer_alternative(plan.request)
         self._title = title or plan.title
         if plan.fatal:
             self.border_color, self.reason, self.status = "err", "NO QUORUM", "needs typed confirmation"
@@ -48,7 +48,7 @@ class PlanDialog(ConfirmDialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         copy_key = "^y" if self.typing else "c"
-        pause = (("p", f"{self._milder[0]} instead"),) if self._milder is not None and copy_key == "c" else ()
+        pause = (("p", f"{self._safer[0]} instead"),) if self._safer is not None and copy_key == "c" else ()
         enter = (("enter", "confirm"),) if self.typing else ()
         return (("esc", "cancel"), *enter, *_copy_keys(self._plan, copy_key), *pause, ("↑↓", "scroll"))
 
@@ -59,9 +59,9 @@ class PlanDialog(ConfirmDialog):
             return super().press(key, character)
         elif key == "c":
             self._ui.copy(self._plan.redacted_command, "the command")
-        elif key == "p" and self._milder is not None:
+        elif key == "p" and self._safer is not None:
             self.on_button("cancel")
-            self._ui.change(render(self._milder[1]), targets=self._prepared.keys)
+            self._ui.change(render(self._safer[1]), targets=self._prepared.keys)
         else:
             return False
         return True

@@ -89,7 +89,7 @@ class _ServicePrompt(Prompt):
         if gone:
             return LinePreview(f"{gone} has been removed.", True)
         previews = [preview_line(line, snapshot) for line in self.lines()]
-        return next((one for one in previews if one.invalid), LinePreview(" ".join(one.text for one in previews)))
+        return next((part for part in previews if part.invalid), LinePreview(" ".join(part.text for part in previews)))
 
     def note(self) -> str:
         return " && ".join(self.lines())
@@ -287,7 +287,7 @@ class ImagePrompt(_ServicePrompt):
         candidates = self._candidates()
         first = max(0, min(self._at - MAX_CANDIDATES + 1, len(candidates) - MAX_CANDIDATES))
         shown = candidates[first : first + MAX_CANDIDATES]
-        names = min(44, max((width(one.shown) for one in shown), default=0) + 2)
+        names = min(44, max((width(tag.shown) for tag in shown), default=0) + 2)
         out = [
             line(
                 ("▌ " if number == self._at else "  ", "accent"),

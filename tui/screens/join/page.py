@@ -322,7 +322,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         if ui.session.readonly:
             ui.show_message(str(ReadOnly(ui.session.readonly)), bad=True)
             return
-        ready = [one for one in self._rows if one.status == "ready"]
+        ready = [candidate for candidate in self._rows if candidate.status == "ready"]
         if row.status == "checking":
             queue.join(row.id)
         elif row.status in ("ended", "failed"):

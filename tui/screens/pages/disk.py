@@ -37,6 +37,6 @@ class DiskPage(ListPage):
         self._uses = await query_all(self.ui.cluster)
         self.ui.hint("")
         if self.ctx is not None and self.is_mounted:
-            self.spec = disk_table(lambda: self._uses, any(one.disk for one in self._uses))
+            self.spec = disk_table(lambda: self._uses, any(usage.disk for usage in self._uses))
             self.table.show(self.spec, self.location, self.ctx)
             self.show_all()

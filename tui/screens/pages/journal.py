@@ -155,7 +155,7 @@ class JournalPage(ListPage):
                 f"connect to that swarm to {what}.",
                 bad=True,
             )
-        elif entry.context in [one.name for one in ui.settings.contexts()]:
+        elif entry.context in [row.name for row in ui.settings.contexts()]:
             ui.show_message(
                 f"This change was made in another swarm: switch with :context {entry.context} to {what}.", bad=True
             )

@@ -90,7 +90,7 @@ class RevisionsPage(ListPage):
         self._rows = []
         if drift is not None:
             state = drift.state
-            self._rows = [RevisionRow(name, one, state.changes_of(one), one is state.newest) for one in state.revisions]
+            self._rows = [RevisionRow(name, rev, state.changes_of(rev), rev is state.newest) for rev in state.revisions]
 
     def _compare(self, old: Revision | None, new: Revision) -> Sequence[ServiceChange]:
         from backends.change.stack.revisions import differences

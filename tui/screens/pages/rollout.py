@@ -171,7 +171,7 @@ class RolloutPage(ListPage):
         """Keeps the cursor on the same replica when its task is replaced by a new one."""
         row = self.table.cursor_row
         if row is None and self._replica is not None:
-            row = next((one for one in reversed(self.table.rows_shown) if _replica_of(one) == self._replica), None)
+            row = next((row for row in reversed(self.table.rows_shown) if _replica_of(row) == self._replica), None)
             if row is not None:
                 self.table.follow(row.key)
                 self.show_detail()
@@ -316,7 +316,7 @@ class RolloutPage(ListPage):
             return  # the image change is still shown
         before, after = map(document.get, ("PreviousSpec", "Spec")) if isinstance(document, dict) else (None, None)
         if isinstance(before, dict) and isinstance(after, dict):
-            named = (one.label() for one in changes(before, after) if one.path[:3] not in (IMAGE, PLATFORMS))
+            named = (change.label() for change in changes(before, after) if change.path[:3] not in (IMAGE, PLATFORMS))
             self._changed_settings[update] = tuple(dict.fromkeys(named))
             if self.is_mounted and self.display:
                 self.show_detail()

@@ -257,7 +257,7 @@ class CapturePage(ListPage):
         if head.source_port < head.target_port:
             caller, to, port = packet.receiver_id, packet.source, head.source_port
         snapshot = self.ui.cluster.snapshot
-        task = next((one for one in snapshot.tasks.values() if caller and one.container_id == caller), None)
+        task = next((task for task in snapshot.tasks.values() if caller and task.container_id == caller), None)
         source = task or snapshot.containers.get(caller)
         if source is None:
             self.ui.hint("cannot trace: the client is not a captured container")

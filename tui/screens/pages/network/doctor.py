@@ -239,9 +239,9 @@ def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] |
     if source and target and source not in nodes:
         source_key = find(snapshot, source, KINDS)
         return (source_key, target) if isinstance(source_key, Key) else None
-    service = next((one for one in snapshot.services.values() if one.name == target), None)
+    service = next((service for service in snapshot.services.values() if service.name == target), None)
     if service is not None:
-        caller = next((one.service for one in index.reaches(service) if index.tasks_of(one.service.id)), None)
+        caller = next((peer.service for peer in index.reaches(service) if index.tasks_of(peer.service.id)), None)
         return (caller.key, target) if caller is not None else None
     for task in index.tasks_on(nodes.get(source, "")):
         for attached in task.networks if task.state == "running" else ():

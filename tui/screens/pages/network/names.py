@@ -199,7 +199,7 @@ class NamesPage(ListPage):
         name, beside = row.entry.name, bool(self.targets_view.size.height)
         if name not in self._tried:
             self.set_timer(_PROBE_DELAY, lambda: self.ui.start_task(self._probe(name), "names"))
-        backends = tuple(replace(one, pinged=self._pinged.get(name, {})) for one in backend_sets(row, names.view))
+        backends = tuple(replace(group, pinged=self._pinged.get(name, {})) for group in backend_sets(row, names.view))
         view = self.targets_view if beside else self.detail
         cells = max(20, view.text_width)
         parts = (targets(backends, names, ctx, cells), sibling_rows(names, ctx, cells))

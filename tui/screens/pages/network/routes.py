@@ -50,9 +50,9 @@ class RoutesPage(ListPage):
 
     def _read_files(self, snapshot: Snapshot) -> None:
         detected = proxies(snapshot, {})
-        self._proxy_ids = frozenset(one.workload.key.id for one in detected if one.workload.is_service)
+        self._proxy_ids = frozenset(proxy.workload.key.id for proxy in detected if proxy.workload.is_service)
         versions = [
-            (snapshot.services.get(one.workload.key.id), one.workload.node_ids) for one in detected if one.files
+            (snapshot.services.get(proxy.workload.key.id), proxy.workload.node_ids) for proxy in detected if proxy.files
         ]
         if versions and versions != self._read_for:
             self._read_for = versions

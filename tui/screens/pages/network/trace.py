@@ -256,8 +256,8 @@ class TracePage(FactsPage):
         names = (
             (parsed[0], self._report.target.rpartition(":")[0] or self._report.target) if self._report else parsed[:1]
         )
-        found = (find(snapshot, name, KINDS) for name in reversed(names) if name)
-        to = next((key for key in found if isinstance(key, Key)), None)
+        matches = (find(snapshot, name, KINDS) for name in reversed(names) if name)
+        to = next((key for key in matches if isinstance(key, Key)), None)
         if to is None:
             self.ui.hint(f"{self.location.argument} is not a service, container or node: cannot trace from there")
             return

@@ -39,7 +39,9 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
     until = session.clock()
     since = until - DEFAULT_SPAN if visited is None else max(visited, until - MAX_SPAN)
     try:
-        timelines = [one async for one in readings(ui, since, until, node_logs=False, on_problem=_log.warning)]
+        timelines = [
+            timeline async for timeline in readings(ui, since, until, node_logs=False, on_problem=_log.warning)
+        ]
     except BackendError as error:
         _log.warning("The incidents since the last visit could not be read: %s", error)
         return
