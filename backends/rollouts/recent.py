@@ -10,7 +10,7 @@ from backends.model import Event, Service, Snapshot
 RECENT_WINDOW = 3600.0
 #: Seconds for which a rollback is shown; longer, because its cause still needs fixing.
 ROLLBACK_WINDOW = 86400.0
-#: States of an update that continues, or waits for the user.
+#: States of an update or rollback that is still running or is paused.
 _OPEN = frozenset({"updating", "rollback_started", "paused", "rollback_paused"})
 
 

@@ -55,9 +55,9 @@ class ReplicaStep(StrEnum):
     NEXT = "next"
     WAITING = "waiting"
     KEPT = "kept"
-    """Still on the previous spec because the rollout has stopped."""
+    """The replica still runs the previous service spec, because the update stopped before reaching it."""
     AWAITING_ROLLBACK = "to revert"
-    """Still on the spec that is being rolled back."""
+    """A rollback is in progress, and the replica still runs the service spec that is being undone."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ class Replica:
     node_id: str
     step: ReplicaStep
     current: Task | None
-    """The task that should be running, or else the newest task."""
+    """The replica's task that Swarm wants to be running or, if there is none, its newest task."""
     failed_attempts: tuple[Task, ...] = ()
     """Earlier tasks that this rollout created for the replica and that have failed or ended, oldest first."""
     tasks: tuple[Task, ...] = ()
@@ -93,11 +93,14 @@ class Rollout:
     """Number of replicas that run the service's current spec."""
     desired: int = 0
     failures: int = 0
-    """Number of failed replicas that count towards ``--update-max-failure-ratio``. As in swarmkit's updater, only each
-    replica's first new task counts.
+    """Number of failed replicas that count towards ``--update-max-failure-ratio``.
+
+    Like Swarm, this counts a replica only if the first task that the update created for it has failed.
     """
     allowed: int | None = None
-    """Number of failures tolerated before ``action`` is triggered; ``None`` means unlimited."""
+    """Number of failed replicas that Swarm tolerates before it pauses or rolls back the update; ``None`` means
+    unlimited.
+    """
     action: str = "pause"
     """Failure action of the update: ``pause``, ``rollback`` or ``continue``."""
 
@@ -126,7 +129,8 @@ def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
     """Returns the state of a service's latest rolling update or rollback.
 
-    ``rolled_at``, the time a rollback started, helps tell the rollback's tasks from the update's.
+    ``rolled_at`` is the time at which the rollback started, if known. It is used to distinguish the tasks created by
+    the rollback from those created by the failed update.
     """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
@@ -136,7 +140,7 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
     if phase is Phase.DONE and tasks is not None:
         health = service_health(service, tasks, snapshot.nodes, now)
         if health.state == "failing":
-            # A task that ends a moment after each start is running at almost any time.
+            # A crash-looping service can look converged, because a freshly started task is running most of the time.
             phase, convergence = Phase.FAILED, replace(convergence, message=f"{service.name}: {health.reason}.")
     config = policy(service, rollback=phase.is_rollback)
     slots = _slots(tasks, snapshot, convergence.desired, now) if tasks is not None else ()
@@ -218,7 +222,7 @@ def _replicas(
 ) -> tuple[Replica, ...]:
     replicas = [_replica(slot, parts, phase, config, now) for slot in slots]
     waiting = sum(1 for replica in replicas if replica.step is ReplicaStep.WAITING)
-    # The updater's order is unpredictable: only the last replicas are known to be next.
+    # Swarm updates replicas in no fixed order, so the next ones are known only when a single batch is left.
     if phase.in_progress and 0 < waiting <= (config.parallelism or waiting):
         replicas = [
             replace(replica, step=ReplicaStep.NEXT) if replica.step is ReplicaStep.WAITING else replica

@@ -1,8 +1,8 @@
-"""Tells a service's old tasks from those created by its latest update.
+"""Distinguishes a service's old tasks from the tasks created by its latest update.
 
-The engine does not record which version of its service a task was created from. If the update replaced the image, tasks
-are classified by image. Otherwise a task's creation time is compared with the rollout's start time; both timestamps
-come from the leader's clock.
+The engine does not record which version of the service a task was created from. If the update replaced the image, tasks
+are classified by image. Otherwise a task's creation time is compared with the update's start time; both timestamps come
+from the leader's clock.
 """
 
 from __future__ import annotations
@@ -20,12 +20,16 @@ class TaskClassifier:
     image: str
     """Image of the service's current spec."""
     other: str = ""
-    """The previous image or, after a rollback, the abandoned one. Empty if the image did not change or is unknown."""
+    """The service's image before the update or, after a rollback, the image that was rolled back from. Empty if the
+    image did not change or is unknown.
+    """
     started: float = 0.0
     """Start time of the service update; tasks created from then on belong to it."""
     is_rollback: bool = False
     manual: bool = False
-    """True for a user-requested rollback. Unlike an automatic rollback, it leaves the service with a previous spec."""
+    """True if a user requested the rollback. This can be detected because the service then has a ``PreviousSpec``,
+    which an automatic rollback clears.
+    """
     rollback_start: float | None = None
     """Start of the automatic rollback, if known."""
     completed: bool = False

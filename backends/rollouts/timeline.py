@@ -21,7 +21,7 @@ class IntervalKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Interval:
-    """Time span from ``start`` to ``end``, in seconds since the epoch."""
+    """A period in which one task of a replica was starting or running. Times are in seconds since the epoch."""
 
     kind: IntervalKind
     start: float

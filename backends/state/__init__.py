@@ -6,6 +6,6 @@ package computes the next snapshot from the previous one and new API responses o
 The modules ``relations``, ``evaluation``, ``health``, ``placement`` and ``findings`` derive information from a
 snapshot, such as which services are failing. They do no I/O either, and cache their results until their input changes.
 
-The ``feed`` package fetches the data of one engine. In it, ``listening`` reads the events, ``schedule`` decides what to
-query and when, ``fetcher`` runs the queries, and ``engine_status`` tracks the engine's own status.
+The ``feed`` package fetches data from one Docker engine. Its module ``listening`` reads the events, ``schedule``
+decides what to query and when, ``fetcher`` runs the queries, and ``engine_status`` tracks the engine's own status.
 """

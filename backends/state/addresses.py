@@ -32,11 +32,13 @@ class AddressUse(Struct, frozen=True):
     containers: int = 0
     """Number of addresses used by standalone containers."""
     estimated: bool = False
-    """True if the task count was estimated from replica counts, because tasks have not been fetched."""
+    """True if ``tasks`` is an estimate based on the services' replica counts, because the task list has not been
+    fetched.
+    """
 
     @property
     def free(self) -> int | None:
-        """Free addresses; ``None`` if the size is unknown."""
+        """The number of unused IP addresses; ``None`` if the network's size is unknown."""
         return None if self.size is None else max(0, self.size - self.used)
 
 
@@ -100,7 +102,7 @@ def address_use(
     if tasks is not None:
         live = [t for t in tasks if not t.is_over]
         held = len(live)
-        # A standalone container on a swarm network has its own task, without a service.
+        # Swarm creates a task without a service for each standalone container on its networks. Do not count both.
         standalone_ids = {t.container_id for t in live if not t.service_id}
         standalone -= sum(
             1 for c in containers if c.id in standalone_ids and not c.task_id and _has_address(c, network)

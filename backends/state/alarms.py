@@ -1,9 +1,9 @@
 """Alarm rules, and the pure state machine that fires and resolves alarms.
 
-A rule is triggered by an event or by a ``Finding``. A finding is a problem shown in the UI's "Needs attention" list. An
-alarm triggered by a finding uses that finding's message.
+A rule is triggered by a Docker event or by a ``Finding``, which is a problem shown in the UI's "Needs attention" list.
+An alarm triggered by a ``Finding`` reuses its message.
 
-To add an alarm, add a ``Rule``. If nothing detects the problem yet, also add a finding with a new ``check`` name in
+To add an alarm, add a ``Rule``. If nothing detects the problem yet, also add a ``Finding`` with a new ``check`` name in
 ``backends.state.findings``.
 """
 
@@ -24,9 +24,9 @@ from backends.state.severity import Severity
 
 #: Seconds an alarm must stay resolved before it can fire again, so that a flapping alarm fires once.
 REFIRE_DELAY = 60.0
-#: Seconds after the first read during which problems count as pre-existing: they are shown but do not fire.
+#: Problems seen within this many seconds of first loading the data count as pre-existing: shown, but not fired.
 STARTUP_GRACE = 10.0
-#: Seconds between rechecks of an alarm whose metrics are not being read.
+#: Seconds between rechecks of a disk or load alarm while its node reports no metrics.
 _NO_METRICS_RECHECK = 5.0
 #: Maximum number of resolved alarms kept.
 MAX_RESOLVED = 200
@@ -42,9 +42,11 @@ class Rule:
     when: str
     """The condition as shown to the user, such as ``a service is missing replicas``."""
     check: str = ""
-    """Name of the check (``Finding.check``) whose findings trigger this rule; empty if an event triggers it instead."""
+    """The health check whose problems trigger this rule, such as ``replicas`` (see ``Finding.check``). Empty if an
+    event, such as an OOM kill, triggers the rule.
+    """
     wait: float = 0.0
-    """Seconds for which the condition must last."""
+    """Seconds for which the condition must last before the alarm fires."""
     severe: bool = False
     """Whether the rule rings the terminal bell by default."""
     only_errors: bool = False
@@ -52,8 +54,9 @@ class Rule:
     notify: tuple[str, ...] | None = None
     """The notification channels (see ``CHANNELS``) that the user chose for this rule; ``None`` uses the default."""
     cause: str = ""
-    """ID of the rule for a likely root cause. If that rule has just fired for the same object, this one sends no
-    notification.
+    """ID of another rule that often reports the root cause: for example, an OOM kill causes missing replicas.
+
+    If that rule has just fired for the same object, this rule sends no second notification.
     """
     off: tuple[str, ...] = ()
     """Glob patterns of object names for which the rule never fires; ``*`` disables the rule."""
@@ -68,7 +71,7 @@ class Rule:
         return "*" in self.off
 
     def excludes(self, name: str) -> bool:
-        """Returns whether this alarm is turned off for ``name``, such as a service's name."""
+        """Returns whether this alarm rule is turned off for the service, node or other object called ``name``."""
         return any(fnmatchcase(name, pattern) for pattern in self.off)
 
 
@@ -87,7 +90,7 @@ RULES: tuple[Rule, ...] = (
 )
 
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
-#: Rule ID and subject, which is usually the object's ID.
+#: Identifies an alarm: (rule ID, ID of the affected object).
 AlarmId = tuple[str, str]
 
 
@@ -109,7 +112,9 @@ class Alarm:
     """True if the problem started at an unknown time before ``since``."""
     resolved_at: float | None = None
     fired_at: float | None = None
-    """Time at which the alarm fired; ``None`` if it is pending, muted or pre-existing."""
+    """Time at which the alarm fired. ``None`` if the problem has not lasted long enough yet, is muted, or already
+    existed when dnet-tui started.
+    """
     preexisting: bool = False
     """True if the problem was already present when the data was first loaded. Such an alarm is shown but does not fire.
     """
@@ -118,7 +123,9 @@ class Alarm:
     muted: bool = False
     """Whether the alarm is muted until the problem is resolved."""
     times: int = 1
-    """Number of occurrences, counting recurrences within ``REFIRE_DELAY``."""
+    """How often the problem has occurred. A problem that returns within ``REFIRE_DELAY`` seconds increments this count
+    instead of creating a new alarm.
+    """
 
     @property
     def id(self) -> AlarmId:
@@ -135,7 +142,7 @@ class Alarms:
 
     rules: tuple[Rule, ...] = RULES
     failures: Mapping[AlarmId, str] = field(default_factory=dict)
-    """Why the user's notification command failed, per alarm."""
+    """For each alarm whose user-configured notification command failed, the error message."""
     current: Mapping[AlarmId, Alarm] = field(default_factory=dict)
     """Active and recently resolved alarms."""
     past: tuple[Alarm, ...] = ()
@@ -143,12 +150,16 @@ class Alarms:
     fired: tuple[Alarm, ...] = ()
     """Alarms that fired in the most recent call to ``advance``."""
     next: float = 0.0
-    """Time at which the next alarm fires if nothing changes."""
+    """Time at which the alarms must be evaluated again even if the cluster has not changed, e.g. because a rule's delay
+    ends.
+    """
     mutes: Mapping[AlarmId, float] = field(default_factory=dict)
     """Time until which each temporarily muted alarm stays muted."""
     leader: str = ""
     first_read: Mapping[str, float] = field(default_factory=dict)
-    """Time at which the swarm's objects (empty key) and each node's containers were first loaded."""
+    """When dnet-tui first loaded each node's containers, by node ID. The key ``""`` holds the time at which the swarm's
+    services and nodes were first loaded.
+    """
     last_findings: tuple[Finding, ...] = ()
 
     @property
@@ -190,8 +201,8 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
         for alarm in _from_findings(current_findings, active.values(), snapshot, first_read, state.current, now)
     }
     if not state.first_read and "replicas" in active:
-        # The reason for missing replicas is unknown until the tasks are read: until then the alarm is pre-existing and
-        # unlisted.
+        # Why replicas are missing is unknown until the tasks have been fetched. Add a hidden placeholder, so that the
+        # real alarm later counts as pre-existing.
         for about, health in services_health(snapshot, now).items():
             if health.running < health.desired and ("replicas", about) not in present:
                 key = Key(Kind.SERVICE, about)
@@ -272,7 +283,9 @@ def mute(state: Alarms, alarm: Alarm, until: float | None = None) -> Alarms:
 
 
 def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) -> bool:
-    """Returns whether a disk or load alarm cannot be re-evaluated, because its node currently reports no metrics."""
+    """Returns whether an alarm about disk space, CPU or memory cannot be rechecked, because its node currently reports
+    no metrics.
+    """
     check = rules[alarm.rule].check if alarm.rule in rules else ""
     subject = snapshot.containers.get(alarm.subject_id) or snapshot.tasks.get(alarm.subject_id)
     load = snapshot.load.get(subject.node_id if subject is not None else alarm.subject_id)

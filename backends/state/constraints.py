@@ -24,7 +24,7 @@ _FACTS = {
 
 
 class Constraint(Struct, frozen=True):
-    """Parsed constraint, e.g. ``node.labels.disk==ssd``."""
+    """A parsed placement constraint, such as ``node.labels.disk==ssd``."""
 
     key: str
     equal: bool

@@ -1,4 +1,4 @@
-"""Pure functions that give events a severity and a description.
+"""Pure functions that give Docker events a severity and a readable description.
 
 The attributes of node and service update events are defined in moby's ``daemon/events.go`` (``logNodeEvent``,
 ``logServiceEvent``).
@@ -20,7 +20,7 @@ class ContainerLookup(Protocol):
 
     @property
     def containers(self) -> Mapping[str, Container]:
-        """Containers by id."""
+        """The known containers, by ID."""
 
 
 _Description = tuple[str, str]
@@ -45,9 +45,10 @@ _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
 def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
-    """Returns ``event`` with a severity and a readable text, such as ``healthy → unhealthy``, if it needs them.
+    """Returns a Docker event with a severity and a readable text added, such as ``healthy → unhealthy``.
 
-    ``ahead`` is how many seconds the engine's clock is ahead of this machine's.
+    An event that already has a text keeps it. ``ahead`` is how many seconds the engine's clock is ahead of this
+    machine's clock; it is stored in the event.
     """
     describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
     level, text = describer(event, lookup) if describer is not None else ("", "")
@@ -57,7 +58,7 @@ def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event
 
 
 def base_action(event: Event) -> str:
-    """Returns the action up to its colon: ``exec_create`` for ``exec_create: sh``."""
+    """Returns a Docker event's action without its arguments: ``exec_create`` for ``exec_create: sh``."""
     return event.action.partition(":")[0]
 
 
@@ -83,7 +84,7 @@ def _container(event: Event, lookup: ContainerLookup) -> _Description:
         case "die":
             if (number := exit_code(event)) is None:
                 return "", ""
-            # Exit codes 137 and 143 are those of a container that was asked to stop.
+            # 137 (SIGKILL) and 143 (SIGTERM) are the normal exit codes after ``docker stop``.
             return "" if number in (0, 137, 143) else "err", exit_text(number)
         case "kill":
             signal = attributes.get("signal", "")
@@ -160,10 +161,14 @@ def _service(event: Event, lookup: ContainerLookup) -> _Description:
 
 
 def relay_text(event: Event, snapshot: Snapshot) -> str:
-    """Describes the creation or removal of a relay service's service; empty if that service has never been listed.
+    """Returns the event log text for the creation or removal of a relay service, such as ``relay service to worker-1
+    ended``.
 
-    A link gets a further service to try the other route, or to reconnect. Only its first service starts it, and only
-    the last one to be removed ends it. That is known only some time after the event.
+    A relay service is a temporary swarm service that dnet-tui starts to reach a node without SSH. To reconnect or to
+    try another network route, dnet-tui creates more services for the same node. Only the first creation is described as
+    "started", and only the last removal as "ended". The text can therefore change when later services appear.
+
+    Returns an empty string if dnet-tui has never seen the event's service in a service list.
     """
     relay = snapshot.relays_seen.get(event.id)
     if relay is None:
@@ -174,9 +179,9 @@ def relay_text(event: Event, snapshot: Snapshot) -> str:
     services = [one for one in snapshot.relays_seen.values() if one.node_id == relay.node_id and one.run == relay.run]
     if event.action == "create":
         is_first = relay is min(services, key=lambda one: one.created or 0.0)
-        return f"{link} started{by}" if is_first else f"another service for the {link}"
+        return f"{link} started{by}" if is_first else f"{link}: extra instance created"
     if relay is not services[-1] or any(one.id in snapshot.relays for one in services):
-        return f"unused service of the {link}"
+        return f"{link}: unused instance removed"
     return f"{link} ended (started{by})" if by else f"{link} ended"
 
 

@@ -7,7 +7,7 @@ from types import MappingProxyType
 
 from backends.versions import is_older
 
-#: Purpose by driver name, short enough for a row of a narrow list. The driver of the network ``none`` is ``null``.
+#: What each network driver does, short enough for a narrow list. The driver of the network ``none`` is ``null``.
 DRIVERS: Mapping[str, str] = MappingProxyType(
     {
         "bridge": "connects containers on one node, behind NAT",
@@ -28,7 +28,7 @@ def purpose(driver: str) -> str:
 
 #: Drivers that keep the log on the node, where the engine can read it.
 LOCAL_LOG_DRIVERS = ("json-file", "local", "journald")
-#: First version (20.10) in which an engine caches the log of all other drivers but ``none``.
+#: Since this version, the engine keeps a local copy of the log for every other driver except ``none`` (dual logging).
 _DUAL_LOGGING_SINCE = (20, 10)
 
 

@@ -1,4 +1,6 @@
-"""Health of all services of a snapshot, cached until something relevant changes."""
+"""Computes the health of all services in the cluster, and caches each result until the service, its tasks or the nodes
+change.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +54,7 @@ class _ServiceHealthCache:
             return self._all
         entries: dict[str, _CacheEntry] = {}
         until = float("inf")
-        # Shared values are looked up once, outside the loop: there may be a thousand services at each frame.
+        # Shared values are looked up once, outside the loop: this may run over a thousand services per redraw.
         nodes, before, tasks_of = s.nodes, self._entries, relations(s).tasks_of
         all_tasks, read_of = s.listed.get(Kind.TASK, 0.0), s.tasks_of
         kind, all_counts = Kind.SERVICE, s.listed.get(Kind.SERVICE, 0.0)

@@ -15,7 +15,7 @@ from backends.state.describe import base_action
 
 #: Seconds by which two managers' clocks may differ without being significant.
 _CLOCK_TOLERANCE = 0.2
-#: Most seconds between the creation of the networks ``host`` and ``bridge`` when an engine starts for the first time.
+#: On its very first start, an engine creates the networks ``host`` and ``bridge`` within this many seconds.
 FIRST_START = 5.0
 
 
@@ -39,8 +39,8 @@ def fix_removal_times(events: Sequence[Event]) -> list[Event]:
             continue
         before = event.time
         removals = [(at, early, event.time if late is None else late) for at, early, late in removals]
-    # An earlier event that follows a removal proves that the removal is older than its timestamp; the same holds for
-    # removals replayed with it.
+    # If the event after a removal has an earlier timestamp, the removal was stamped with the time of the replay. Other
+    # removals with about the same timestamp were part of the same replay, so they are wrong too.
     replay_times = [
         result[at].time for at, _, late in removals if late is not None and late < result[at].time - _CLOCK_TOLERANCE
     ]
@@ -57,7 +57,7 @@ def fix_removal_times(events: Sequence[Event]) -> list[Event]:
 
 #: Drift of an unsynchronised clock, as a fraction of the time that passes.
 DRIFT = 1e-4
-#: Task states that a manager records; all others carry the time of the task's node.
+#: Task states that a manager timestamps. All other states are timestamped by the task's node.
 _BY_MANAGER = frozenset({"created", "pending", "orphaned"})
 
 

@@ -19,14 +19,14 @@ from backends.state.service_health import ServiceHealth
 from backends.state.severity import Severity
 from backends.state.wording import count_of, duration, listing, plural, short_image, size
 
-#: Key of the doctor's findings; opening it goes to the doctor page.
+#: Key of the problems found by the doctor (the swarm-wide network check). Opening it shows the doctor page.
 DOCTOR = Key(Kind.SWARM, "doctor")
 #: A root certificate is reported this many seconds before it expires.
 _CA_SOON = 30 * 86400.0
-#: Seconds without any change of its tasks after which a service that lacks replicas does not count as starting.
+#: A service that lacks replicas counts as stuck, not starting, once its tasks have not changed for this many seconds.
 _STUCK = 120.0
-#: Networks whose estimated address usage is below this fraction are not counted exactly; far below the warning
-#: threshold.
+#: The exact address count is skipped for a network whose estimated usage is below this fraction. The value is far
+#: below the warning threshold, so a bad estimate is harmless.
 _LOW_USAGE = 0.2
 
 
@@ -34,11 +34,11 @@ class Finding(Struct, frozen=True):
     """A problem that needs the operator's attention, such as a service that is missing replicas."""
 
     check: str
-    """Check ID, as used by ``dnet-tui check`` and alarm rules.
+    """ID of the health check that found the problem, as used by ``dnet-tui check`` and by alarm rules.
 
     One of ``replicas``, ``updates``, ``nodes``, ``quorum``, ``certificate``, ``networks``, ``ports``, ``health``,
-    ``disk`` or ``load``. The ID ``doctor`` marks findings from the network doctor, which ``dnet-tui check`` and alarms
-    ignore.
+    ``disk`` or ``load``. The ID ``doctor`` marks a problem found by the swarm-wide network diagnosis; ``dnet-tui
+    check`` and alarms ignore those.
     """
     key: Key
     name: str
@@ -50,9 +50,11 @@ class Finding(Struct, frozen=True):
     """The engine's full error text, unless ``message`` already contains it."""
     since: float | None = None
     suggestions: tuple[str, ...] = ()
-    """IDs of suggested actions: ``logs``, ``open``, ``why``, ``rollback``, ``activate``, ``inspect``."""
+    """IDs of the UI actions to offer for this problem: ``logs``, ``open``, ``why``, ``rollback``, ``activate``,
+    ``inspect``.
+    """
     hint: str = ""
-    """What a suggested action would do, if its title is not enough: ``roll back to shop/worker:1.9``."""
+    """Optional details of a suggested action, such as ``roll back to shop/worker:1.9``."""
 
     @property
     def kind(self) -> Kind:
@@ -64,7 +66,7 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     """Returns all problems found in the cluster, worst first. ``now`` is in seconds since the epoch."""
     health = services_health(snapshot, now)
     s = snapshot
-    # Containers change with every event, so findings that depend only on other kinds are cached separately.
+    # Containers change with every event, so the findings that do not depend on them are cached separately.
     slow = _SLOW.get(
         s,
         (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed),
@@ -79,7 +81,7 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     )
     ports = relations(snapshot).ports
     troubled = _TROUBLE.of(s, "trouble")
-    # The metrics keep changing, but this stays the same tuple for as long as their problems do.
+    # Metrics change constantly, but ``_LOAD`` returns the same tuple object until the problems in them change.
     load_inputs = (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed)
     short = _LOAD.get(s, load_inputs, lambda: tuple(_load_findings(s)))
 
@@ -105,7 +107,7 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
             yield Finding("disk", key, s.node_name(node_id), "warn", "filling", message, "", None, ("open",))
         if not load.under_pressure:
             continue
-        # If the engine denies access, tasks stand in for the containers.
+        # If the node's engine denies access, its containers are unknown, so their tasks are used instead.
         workloads: dict[str, Container | Task] = {
             task.container_id[:ID_LENGTH]: task for task in index.tasks_on(node_id)
         }
@@ -170,7 +172,7 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
         )
         yield Finding("quorum", key, "swarm", "err", "failed", message, q.problem, None, ("nodes",))
     elif s.manager_problem:
-        # The managers are unknown: this engine was only just queried, or has not responded yet.
+        # The number of reachable managers is not known yet, so the message leaves it out.
         message = "no quorum: tasks keep running, but nothing can be changed"
         yield Finding("quorum", key, "swarm", "err", "failed", message, s.manager_problem, None, ("nodes",))
     elif q.state == "degraded":
@@ -249,7 +251,7 @@ def _node_findings(s: Snapshot) -> Iterator[Finding]:
 
 
 def _describe_rescheduled(node: Node, index: Relations) -> str:
-    """Describes how many tasks of an unreachable node were restarted on other nodes."""
+    """Returns a message that says how many tasks of an unreachable node were restarted on other nodes."""
     tasks = [t for t in index.tasks_on(node.id) if t.state == "running" and t.slot]
     if not tasks:
         return ""
@@ -260,7 +262,7 @@ def _describe_rescheduled(node: Node, index: Relations) -> str:
     )
     if replaced == len(tasks):
         return f"its {plural(replaced, 'task')} {'was' if replaced == 1 else 'were'} started on other nodes"
-    return f"{replaced} of its {plural(len(tasks), 'task')} run elsewhere"
+    return f"{replaced} of its {plural(len(tasks), 'task')} moved to other nodes"
 
 
 def _network_findings(s: Snapshot) -> Iterator[Finding]:

@@ -1,7 +1,10 @@
-"""Caches of values that are computed from snapshots: incremental indexes, such as tasks by service, and memos.
+"""Caches for values that are computed from the cluster state.
 
-A ``Grouping`` or ``Memo`` is declared once, at module level, and holds no data. It is a key into ``Snapshot.caches``,
-so each cluster has its own data, which is freed with the cluster. Not thread-safe.
+A ``Grouping`` is an index, such as tasks by service, that is updated incrementally. A ``Memo`` caches the result of any
+computation.
+
+Both are declared once, at module level, and hold no data themselves. The data is stored in ``Snapshot.caches``, so each
+open cluster has its own copy, which is freed with the cluster. Not thread-safe.
 """
 
 from __future__ import annotations
@@ -22,10 +25,10 @@ class Grouping(Generic[V]):
     """Declares an index for looking up a snapshot's objects by group, such as all tasks of one service."""
 
     def __init__(self, field: str, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
-        """``field`` names the snapshot's mapping to index, such as ``tasks``. Never modify that mapping in place.
+        """Declares an index over the ``Snapshot`` attribute named ``field``, such as ``tasks``.
 
-        ``names`` returns the names of the groups that an object belongs to. ``order`` returns an object's sort key
-        within a group.
+        ``names`` returns the groups that an object belongs to, such as a task's service ID. ``order`` returns an
+        object's sort key within a group. The indexed mapping must never be modified in place.
         """
         self._source, self._order = attrgetter(field), order
         self._key = partial(_Index, names)
@@ -64,7 +67,9 @@ class Grouping(Generic[V]):
 
 
 class _Index(Generic[V]):
-    """One cluster's data for a ``Grouping``. It follows whichever of the cluster's snapshots is queried."""
+    """Stores an index, such as task IDs by service, for one cluster. Each lookup first updates the index to match the
+    snapshot being queried.
+    """
 
     def __init__(self, names: Callable[[V], Iterable[str]]) -> None:
         self._names = names
@@ -73,7 +78,7 @@ class _Index(Generic[V]):
         self.resolved: dict[str, tuple[V, ...]] = {}
         self._newest: Mapping[str, V] = self.source
         self._written: set[str] = set()
-        """IDs whose values may differ between ``source`` and ``_newest``."""
+        """IDs of the objects that may have changed since the index was last updated."""
 
     def advance(self, source: Mapping[str, V]) -> None:
         old = self.source
@@ -98,7 +103,7 @@ class _Index(Generic[V]):
             return
         for name in self._names(old) if old is not None else ():
             self.resolved.pop(name, None)
-            if name in self.ids:  # it may be named twice
+            if name in self.ids:  # ``_names`` may return the same group twice
                 self.ids[name].pop(key, None)
                 if not self.ids[name]:
                     del self.ids[name]
@@ -107,7 +112,9 @@ class _Index(Generic[V]):
             self.ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """Remembers which objects have changed, so that the next lookup regroups only those."""
+        """Records the IDs of the objects that differ between the mappings ``old`` and ``new``, so that the next lookup
+        has to reindex only those objects.
+        """
         if old is self._newest:
             self._newest = new
             self._written.update(ids)
@@ -116,9 +123,11 @@ class _Index(Generic[V]):
 
 
 def replaced(snapshot: Snapshot, old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Tells the indexes of ``snapshot``'s cluster which IDs differ between ``old`` and ``new``, to save a full scan.
+    """Notifies the cached indexes, such as tasks by service, that the mapping ``new`` has replaced ``old`` in the
+    snapshot.
 
-    ``ids`` must include every key that was added, changed or removed.
+    ``ids`` must include every key that was added, changed or removed. The indexes then update only those entries
+    instead of scanning all objects.
     """
     for cache in snapshot.caches.values():
         if isinstance(cache, _Index):
@@ -126,13 +135,17 @@ def replaced(snapshot: Snapshot, old: Mapping[str, Any], new: Mapping[str, Any],
 
 
 class Memo(Generic[R]):
-    """Declares a cache of one computed value per cluster, or of one per object."""
+    """Caches a value that is computed from the cluster state, until its inputs change.
+
+    Each open cluster has its own cached value, or optionally one value per object, such as per network.
+    """
 
     def __init__(self, *, per: str = "", stable: bool = False) -> None:
-        """For one value per object, ``per`` names the snapshot's mapping of those objects, such as ``networks``.
+        """Declares a cache. To cache one value per object, set ``per`` to the ``Snapshot`` attribute that holds the
+        objects, such as ``networks``.
 
-        With ``stable``, a recomputed value that equals the previous one is replaced by it. Memos that take the value as
-        an input then stay valid.
+        If ``stable`` is true and a recomputed value equals the old one, the old object is returned. This keeps other
+        caches valid, since they compare their inputs with ``is``.
         """
         self._per, self._stable = per, stable
         self._key: Callable[[], object] = lambda: {}

@@ -83,7 +83,7 @@ def network_health(network: Network, use: AddressUse) -> Health:
     The state is ``ready``, ``filling`` (less than 10% of the addresses, or fewer than four, are free) or ``failing``
     (no address is free, or an overlay was never assigned a subnet).
     """
-    # A network that was never allocated has no driver either.
+    # If Swarm failed to allocate a network, the network's driver is empty too.
     if network.is_swarm and network.driver in ("overlay", "") and not network.config_only and not network.subnets:
         return _health(
             "failing",
@@ -106,7 +106,7 @@ class Quorum(Struct, frozen=True):
     managers: int
     reachable: int
     needed: int
-    """Number of managers needed for quorum."""
+    """Number of managers that must be reachable for a quorum."""
     leader: Node | None
     held: bool
     """True if the swarm is believed to have a leader."""
@@ -152,7 +152,7 @@ def quorum(snapshot: Snapshot) -> Quorum:
 
 
 def skip_reason(node: Node, snapshot: Snapshot) -> str:
-    """Returns a short reason why a node cannot be queried; empty if it can."""
+    """Returns why dnet-tui cannot query a node's Docker engine, such as ``it is down``; empty if it can."""
     if node.id == snapshot.node_id:
         return ""
     if node.state == "down":

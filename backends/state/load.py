@@ -26,7 +26,7 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
         return None
     if key.kind is Kind.NODE:
         node = snapshot.load.get(key.id)
-        if node is None or not node.cores:  # docker's stats have no metrics for the node itself
+        if node is None or not node.cores:  # Docker's stats API has no metrics for the node itself
             return None
         return msgspec.structs.replace(
             total(node.containers.values()),
@@ -98,7 +98,7 @@ def _container_load(snapshot: Snapshot, node_id: str, container_id: str) -> Load
 
 
 def _sum(rates: Sequence[float]) -> float:
-    """Sums rates; negative if any of them is unavailable."""
+    """Adds up network rates. A negative rate means "unavailable", and makes the result -1."""
     return -1.0 if any(rate < 0 for rate in rates) else sum(rates)
 
 

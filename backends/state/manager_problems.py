@@ -20,7 +20,9 @@ def plain_error(error: str) -> str:
 
 
 def why_no_manager(info: EngineInfo) -> str:
-    """Explains why an engine that is not an active manager cannot show the swarm."""
+    """Returns a message that explains why an engine cannot list the swarm's services, e.g. because it is a worker or is
+    locked.
+    """
     membership = info.swarm
     match membership.state:
         case "" | "inactive":

@@ -10,7 +10,7 @@ from backends.state.grouping import Memo
 
 
 class MentionedHost(Value, frozen=True, kw_only=True):
-    """Host name that appears in a service's spec."""
+    """A host name that appears in a service's environment, command or labels."""
 
     name: str
     variable: str
@@ -19,7 +19,7 @@ class MentionedHost(Value, frozen=True, kw_only=True):
     The value is not stored, because it may contain a password.
     """
     port: int = 0
-    """Port that follows the name; 0 for none."""
+    """The port after the host name, such as 5432 in ``db:5432``; 0 if there is none."""
     certain: bool = True
     """True if the context, such as a URL or a port, shows that this is a host name; false for a bare word."""
 
@@ -31,8 +31,8 @@ class Mention(Value, frozen=True, kw_only=True):
     host: MentionedHost
 
 
-#: ``shop_redis:6379``, ``postgres://user@db/shop``, ``kafka1,kafka2``, ``user@tcp(db:3306)``, ``host=db port=5432``.
-#: Text before ``@`` is a user, and a path is not a host.
+#: Matches the hosts in values such as ``shop_redis:6379``, ``postgres://user@db/shop``, ``kafka1,kafka2``,
+#: ``user@tcp(db:3306)`` and ``host=db port=5432``. It skips user names (before ``@``) and paths.
 _HOST = re.compile(
     r"""(?:(?P<url>//|@)|(?:^|[,;\s"'(\[?&])(?:(?P<key>[\w.-]+)=)?)"""
     r"""(?P<host>[A-Za-z0-9][\w.-]*)(?::(?P<port>\d+)(?!\w)|(?=$|[/,;\s"')\]?&]))(?![^/\s,]*@)"""
@@ -55,7 +55,7 @@ def hosts(service: Service) -> Iterator[MentionedHost]:
     """
     for pair in service.env:
         variable, _, value = pair.partition("=")
-        if variable != "HOSTNAME":  # the container's own
+        if variable != "HOSTNAME":  # that is the container's own name
             yield from _hosts(variable, value)
     texts = [("its command", " ".join((*service.command, *service.args)))]
     texts += [(name, text) for name, text in service.labels.items() if not _FOREIGN_LABEL.match(name)]
@@ -100,9 +100,10 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
-    """Returns services by (scope, host name). For example, ``("stack shop", "db")`` finds ``shop_db``.
+    """Builds an index of services by the host names that they can be reached under.
 
-    The scope can also be a network ID, or ``""`` for the whole swarm.
+    Each key is a (scope, host name) pair. For example, ``("stack shop", "db")`` maps to the service ``shop_db``. The
+    scope can also be a network ID, or ``""`` for the whole swarm.
     """
     index: dict[tuple[str, str], list[Service]] = {}
     for service in services:

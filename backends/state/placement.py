@@ -20,17 +20,24 @@ from backends.state.wording import listing, plural
 
 
 class Test(Struct, frozen=True):
-    """Result of one scheduler check, such as a constraint, on one node. ``passed`` is ``None`` if undecidable."""
+    """The result of one scheduler check, such as a placement constraint, on one node.
+
+    ``passed`` is ``None`` if dnet-tui lacks the data to decide.
+    """
 
     __test__ = False  # keeps pytest from collecting it
 
     name: str
-    """Column heading: ``up``, ``availability``, a constraint, ``platform``, ``cpu``, ``memory``, a generic resource's
-    kind, ``ports``, ``addresses``, ``plugins``, ``per node`` or ``volumes``.
+    """Name of the check, shown as a column heading.
+
+    One of ``up``, ``availability``, ``platform``, ``cpu``, ``memory``, ``ports``, ``addresses``, ``plugins``, ``per
+    node`` and ``volumes``, or the text of a constraint, or the name of a generic resource such as ``gpu``.
     """
     passed: bool | None
     text: str = ""
-    """Reason for a failure (``down``, ``drain``, ``1.1 GiB free``), or the condition that cannot be checked locally."""
+    """Why the check failed, such as ``down`` or ``1.1 GiB free``. If the result is unknown, the requirement that
+    dnet-tui could not check.
+    """
 
 
 class NodeVerdict(Struct, frozen=True):
@@ -67,7 +74,7 @@ class Placement(Struct, frozen=True):
     """One-line explanation, such as ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
     nodes: tuple[NodeVerdict, ...]
     swarm_message: str = ""
-    """The swarm's message for the pending task."""
+    """The Swarm scheduler's own message about why the task is pending."""
     remedies: tuple[Remedy, ...] = ()
 
     @property
@@ -187,7 +194,9 @@ def reserved(node: Node, index: Relations, count: Callable[[Resources], int]) ->
 
 
 def generic_of(kind: str) -> Callable[[Resources], int]:
-    """Returns a function that extracts the reserved amount of a generic resource from ``Resources``."""
+    """Returns a function that reads from a task's ``Resources`` how much of the generic resource ``kind``, such as
+    ``gpu``, is reserved.
+    """
     return lambda resources: dict(resources.reserve_generic).get(kind, 0)
 
 
@@ -249,7 +258,7 @@ def _plugins(node: Node, required: set[tuple[str, str]]) -> list[Test]:
         return []
     have = {(p.type.lower(), p.name.removesuffix(":latest")) for p in node.plugins}
     types = {kind for kind, _ in have}
-    # An old engine reports no log drivers at all, and is not tested for them.
+    # Old engines report no log drivers at all, so the log driver is not checked on them.
     missing = sorted(
         name
         for kind, name in required
@@ -323,7 +332,10 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns words saying that a node meets placement constraints, such as ``has it`` for a required label."""
+    """Returns a phrase for a node that satisfies the placement constraints, to follow the node's name.
+
+    For example, it is ``has it`` in "6 nodes lack label disk=ssd; worker-5 has it and is down".
+    """
     if not constraints:
         return ""
     if len(constraints) == 1:
@@ -355,7 +367,7 @@ def _remedies(
             command = command_line("docker node update --label-add", label, others[0].name)
             remedies.append(Remedy("add the label to a node", command))
         if others:
-            # The CLI compares the text, with its spaces.
+            # ``--constraint-rm`` needs the constraint exactly as it was written, including spaces.
             written = next(text for text in service.constraints if parse_constraint(text) == c)
             command = command_line("docker service update --constraint-rm", written, service.name)
             remedies.append(Remedy("remove the constraint", command))
@@ -363,16 +375,18 @@ def _remedies(
 
 
 class Limit(Struct, frozen=True):
-    """Resource or rule that limits the number of tasks."""
+    """A resource or rule, such as free memory, that limits how many more tasks of a service can be scheduled."""
 
     name: str
     """Name of the limit: ``memory``, ``cpu``, a generic resource, ``addresses``, ``per node`` or ``ports``."""
     more: int | None
     """Number of additional tasks that this limit allows; ``None`` if unknown."""
     text: str = ""
-    """Free amount: ``244 free``, ``12.1 GiB free``, ``none reserved``."""
+    """How much of the resource is free, as display text such as ``12.1 GiB free`` or ``none reserved``."""
     by_node: tuple[int, ...] = ()
-    """Number of additional tasks allowed on each node; empty unless the limit is per node and known."""
+    """Number of additional tasks that fit on each node. Empty if that is unknown, or if the limit is swarm-wide, like
+    IP addresses.
+    """
 
 
 class Capacity(Struct, frozen=True):

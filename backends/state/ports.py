@@ -56,7 +56,7 @@ def published(
     for container in containers:
         seen: set[tuple[int, str]] = set()
         for b in container.ports:
-            # Each address family has its own binding: users see one port.
+            # IPv4 and IPv6 have separate bindings, which are shown as one port.
             if not b.host_port or (b.host_port, b.protocol) in seen:
                 continue
             seen.add((b.host_port, b.protocol))

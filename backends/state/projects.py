@@ -21,7 +21,7 @@ class Project(Value, frozen=True, kw_only=True):
 
     name: str
     containers: tuple[Container, ...]
-    """The project's containers, each after those that it depends on."""
+    """The project's containers in start order: each comes after the containers that it depends on."""
 
     @property
     def key(self) -> Key:
@@ -83,7 +83,7 @@ def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
     named = sorted(containers, key=lambda one: (one.name, one.id))
     graph: TopologicalSorter[str] = TopologicalSorter()
     for container in named:
-        # ``db:service_healthy:false,cache:service_started:false``
+        # The label looks like ``db:service_healthy:false,cache:service_started:false``
         dependencies = container.labels.get(f"{_LABEL}depends_on", "").split(",")
         graph.add(service_of(container), *(name for part in dependencies if (name := part.partition(":")[0])))
     try:

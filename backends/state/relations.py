@@ -15,8 +15,8 @@ from backends.state.addresses import AddressUse, address_use, rough_size
 from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt, published
 
-#: Up to this many networks, all addresses are counted; with more, only on those that ``Relations.fullness`` singles
-#: out.
+#: With up to this many networks, the used addresses of each are counted exactly. With more, the exact count is limited
+#: to the networks that the cheap estimate ``Relations.fullness`` shows to be filling up.
 FEW_NETWORKS = 50
 
 
@@ -111,7 +111,7 @@ class Relations(Struct, frozen=True):
     def containers_in(self, network: Network) -> tuple[Container, ...]:
         """Returns the containers attached to a network, sorted by name."""
         members = _IN_NETWORK.of(self.snapshot, network.id)
-        # A container that never started has the names of its networks only.
+        # For a container that has never started, Docker reports only the names of its networks, not their IDs.
         named = _IN_NETWORK.of(self.snapshot, f"name:{network.name}")
         if named:
             at = network.node_id
@@ -295,7 +295,7 @@ def _by_slot(task: Task) -> tuple[int, str, float, str]:
 
 
 def _groups_of_service(service: Service) -> Iterable[str]:
-    # A set, since a group may be named twice.
+    # A set, because the same network can appear in both the spec and the virtual IPs.
     names = {f"network:{n.target}" for n in service.networks}
     names |= {f"network:{v.network_id}" for v in service.virtual_ips}
     names |= {f"config:{i}" for i in service.config_ids}
@@ -332,7 +332,7 @@ _TASKS_BY_NETWORK: Grouping[Task] = Grouping("tasks", lambda t: {a.network_id fo
 _LIVE_TASKS: Grouping[Task] = Grouping(
     "tasks", lambda t: () if t.is_over else [a.network_id for a in t.networks], _by_slot
 )
-# One index per query, so that a screen pays only for those it uses.
+# Each lookup has its own index, so that only the indexes that the current screen uses are built.
 _ON_NODE: Grouping[Container] = Grouping("containers", lambda c: (c.node_id,), _by_name)
 _OF_SERVICE: Grouping[Container] = Grouping("containers", lambda c: (c.service_id,), _by_name)
 _OF_TASK: Grouping[Container] = Grouping("containers", lambda c: (c.task_id,), _by_name)
@@ -351,7 +351,10 @@ _NODE_NAMES: Memo[dict[str, str]] = Memo()
 
 
 def node_of(snapshot: Snapshot, key: Key) -> str:
-    """Returns the ID of the node of a task or container, even one that is not listed yet; empty if it is unknown."""
+    """Returns the ID of the node that runs a task or container; empty if unknown.
+
+    A container that is not in the snapshot yet is found through its task.
+    """
     item = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
     item = item or next((task for task in snapshot.tasks.values() if task.container_id == key.id), None)
     return item.node_id if item is not None else ""

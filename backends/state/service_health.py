@@ -14,16 +14,16 @@ from backends.state.constraints import parse_constraint, satisfies
 from backends.state.severity import Severity, severity
 from backends.state.wording import count_of, duration, listing, plural, short_image, times
 
-#: Window in seconds: a service is failing when fewer tasks run than desired and one failed within it.
+#: A service is failing if it lacks replicas and one of its tasks has failed within this many seconds.
 FAILURE_WINDOW = 600.0
-#: Old tasks that the engine keeps per replica by default; a replica that keeps failing has had more.
+#: Number of old tasks that Swarm keeps per replica by default. Any earlier failures are no longer visible.
 TASK_HISTORY = 4
 #: Seconds that a replica must run to count as recovered. Otherwise one that exits shortly after each start would flap
 #: between healthy and failing.
 SETTLING = 30.0
-#: A restart delay of this many seconds or more is a schedule: the task is meant to exit and to run again later.
+#: A restart delay of at least this many seconds suggests a periodic task, which is meant to exit and run again later.
 SCHEDULE_DELAY = 30.0
-#: A task that exits with 0 within this many seconds has not stayed up; after so many in a row its replica is in a loop.
+#: A replica is in a restart loop if ``LOOP_EXITS`` tasks in a row exit with 0 within ``SHORT_RUN`` seconds.
 SHORT_RUN, LOOP_EXITS = 15.0, 3
 _ENDED_WORDS = {"complete": "complete", "failed": "failed", "rejected": "failed", "orphaned": "unknown"}
 EXIT_LOOP_FIX = (
@@ -40,7 +40,7 @@ class SlotHealth(Struct, frozen=True):
     node_id: str
     state: str
     current: Task | None
-    """The task that should be running, or else the newest task."""
+    """The replica's task that Swarm wants to be running or, if there is none, its newest task."""
     past: tuple[Task, ...] = ()
     """Older tasks of the replica, newest first."""
     failures: int = 0
@@ -48,7 +48,7 @@ class SlotHealth(Struct, frozen=True):
 
 
 class ServiceHealth(Struct, frozen=True):
-    """The state of a service."""
+    """The health of a service: its state, such as ``failing``, its replica counts, and an explanation."""
 
     state: str
     """``failing``, ``pending``, ``degraded``, ``updating``, ``starting``, ``healthy`` or ``stopped``.
@@ -66,9 +66,11 @@ class ServiceHealth(Struct, frozen=True):
     at_least: bool = False
     """True if ``failures`` is only a lower bound, because the engine keeps just five tasks per slot."""
     updated: int = 0
-    """Number of running tasks with the spec's image; set only during a rollout."""
+    """During a rolling update or rollback, the number of replicas that have been replaced so far; otherwise 0."""
     since: float | None = None
-    """Time at which this state began. For ``starting``, the time of the latest task state change."""
+    """Time at which the service entered its current state. If the state is ``starting``, the time at which one of its
+    tasks last changed state.
+    """
     slots: tuple[SlotHealth, ...] = ()
     until: float | None = None
     """Time at which this result must be recomputed even without new input, e.g. when a failure becomes too old to
@@ -226,7 +228,7 @@ class ExitLoop(Struct, frozen=True):
 
     reason: str
     until: float
-    """Time after which the current tasks, if still running, no longer count as looping."""
+    """Time at which the restart loop counts as over, if the current tasks are still running then."""
 
 
 def restarts_immediately(service: Service) -> bool:
@@ -248,10 +250,11 @@ def exit_loop(
     """
     if not restarts_immediately(service):
         return None
-    # Swarm creates the successor when a task ends, and starts it after the delay. Both times are the manager's.
+    # Swarm creates the next task when one ends, and starts it after the restart delay. Run times are derived from the
+    # creation times, which all come from the manager's clock.
     cycle = service.restart.delay + short
     start = (service.update.started or 0.0) if service.update is not None else 0.0
-    # A limit on attempts that is about to end the loop makes it a one-shot service.
+    # If ``--restart-max-attempts`` is about to stop the restarts anyway, this is not an endless loop.
     needed = LOOP_EXITS + (service.restart.max_attempts == LOOP_EXITS)
     looping, ends = [], []
     for slot in slots:
@@ -291,7 +294,7 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
     if service.update is not None:
         start = service.update.started or 0.0
         return {t.id for s in slots for t in s.past if (t.created or start) < start}
-    # A change without a rollout, such as scaling: replicas that had recovered by then.
+    # The change, such as scaling, started no rolling update. Only replicas that had recovered before it are affected.
     limit = (service.updated or 0.0) - SETTLING
     recovered = (s for s in slots if s.state == "running" and s.current and (s.current.since or limit) < limit)
     return {t.id for s in recovered for t in s.past}
@@ -306,10 +309,11 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
     if restarts_immediately(service) and not service.restart.max_attempts:
         return []
     if always and not restarts_immediately(service):
-        # The next run waits for its time with the desired state ready, and then takes a moment to start.
+        # Ignore the task for the next run while it waits out the restart delay (desired state ``ready``) or starts.
         tasks = [t for t in tasks if t.is_over or t.state in ("running", "pending")]
     newest = {(t.slot, "" if t.slot else t.node_id): t for t in sorted(tasks, key=lambda t: t.created or 0.0)}
-    # Swarm sets the desired state and creates the successor in one transaction: without one, the attempts are used up.
+    # Swarm sets a task to ``shutdown`` and creates its replacement in one transaction. So if the newest task is set to
+    # ``shutdown``, the restart attempts are used up.
     final = ("shutdown",) if always else ("shutdown", "running")
     done = [t for t in newest.values() if t.state == "complete" and t.desired_state in final]
     return [t for t in done if t.slot or ((node := nodes.get(t.node_id)) is not None and node.takes_tasks)]
@@ -334,7 +338,7 @@ def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: flo
 
     Returns ``None`` if no replica restarted in the last ``SETTLING`` seconds.
     """
-    # Includes tasks that were not running yet when read: newer counts show that they are.
+    # Tasks that were still starting when fetched count too: the service's newer replica count shows them running.
     ids = {t.id for t in failed}
     again = (s.current for s in slots if s.failures > 1 and s.current and any(t.id in ids for t in s.past))
     starts = (task.since for task in again if task.state == "running" or _is_desired(task))
@@ -406,7 +410,7 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
     assert update is not None
     back = update.state == "rollback_started"
     image = short_image(service.image)
-    # With an unchanged image all tasks are on it, however few were replaced.
+    # If the image did not change, it cannot show which tasks were replaced, so their creation times are used.
     same = service.previous_image in ("", service.image)
     if tasks is None:
         verb = "rolling back" if back else "restarting" if same else "updating"

@@ -1,4 +1,4 @@
-"""Maps state words such as ``running`` or ``failed`` to the severity that sets their colour and sort order."""
+"""Maps states such as ``running`` or ``failed`` to a severity, which determines their colour and sort order."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Literal
 
 Severity = Literal["ok", "chg", "warn", "err", "off"]
 
-#: The state labels of each colour class, worst class first.
+#: The states of each severity, worst severity first.
 _STATES: dict[Severity, tuple[str, ...]] = {
     "err": ("failing", "failed", "down", "refused"),
     "warn": ("pending", "waiting", "filling", "stale", "degraded", "unknown"),
@@ -21,7 +21,8 @@ _RANK = {level: position for position, level in enumerate(_STATES)}
 def severity(word: str) -> Severity:
     """Returns the severity of a state: for example, ``ok`` for ``running`` and ``err`` for ``failed``.
 
-    The severity decides the state's colour. An unrecognised word gets ``off``, like a stopped object.
+    The severity determines the state's colour. An unrecognised state gets the severity ``off``, the same as
+    ``stopped``.
     """
     return SEVERITIES.get(word, "off")
 

@@ -44,14 +44,18 @@ class EventRing:
         self._capacity = capacity
         self.total = 0
         self._ordered: list[Event] = []
-        """Sorted by time, with ties in order of arrival."""
+        """The stored events, sorted by time. Events with the same time are in order of arrival."""
         self._arrived: deque[Event] = deque(maxlen=capacity)
         self._memory = max(capacity, _MIN_MEMORY)
         self._seen: set[int] = set()
         self._seen_before: set[int] = set()
-        """The contents of ``_seen`` when it last reached its capacity."""
+        """Hashes of older events, for detecting duplicates. When ``_seen`` is full, it is moved here and starts empty
+        again.
+        """
         self._unindexed: deque[Event] = deque(maxlen=self._memory)
-        """Events not yet added to ``_seen``. Indexing is deferred as long as events arrive in order."""
+        """Events whose hashes have not been added to ``_seen`` yet. Hashing is put off until an event arrives that
+        could be a duplicate.
+        """
         self._newest = 0.0
         self._last_late = 0
         """Value of ``total`` just after the last out-of-order event was added."""
@@ -122,10 +126,13 @@ class Store:
         self._listeners: list[Callable[[Changes], None]] = []
 
     def apply(self, inputs: Sequence[Input]) -> FoldResult:
-        """Applies updates from the engines to the snapshot and notifies listeners.
+        """Applies engine responses and events to the cluster state, and notifies listeners.
 
-        Duplicate events change nothing. But every manager reports the swarm's events, and only the primary engine is
-        queried for the swarm's objects, so the result names what to query even if another manager was first.
+        The result includes the objects that must be fetched again (``dirty``).
+
+        Duplicate events do not change the state, but duplicate swarm events still add to ``dirty``. The reason is that
+        every manager reports swarm events, while dnet-tui fetches swarm objects from only one manager. That manager
+        must refetch the object even if another manager delivered the event first.
         """
         new = [self._without_duplicates(i) if isinstance(i, EngineEvents) else i for i in inputs]
         batches = (i for i, kept in zip(inputs, new, strict=True) if kept is not i and isinstance(i, EngineEvents))
@@ -141,9 +148,9 @@ class Store:
         return folded
 
     def update_load(self, load: Mapping[str, NodeLoad]) -> None:
-        """Stores new resource metrics, keyed by node ID.
+        """Stores new CPU, memory and other resource metrics. ``load`` is keyed by node ID.
 
-        To remove a node's metrics, pass an empty ``NodeLoad`` for it.
+        To remove a node's metrics, pass an empty ``NodeLoad`` for that node.
         """
         merged = {**self.snapshot.load, **load}
         merged = {node_id: node_load for node_id, node_load in merged.items() if node_load.at or node_load.problem}

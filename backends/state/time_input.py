@@ -6,7 +6,7 @@ import re
 from datetime import UTC, date, datetime, time, timedelta
 
 EXAMPLES = "90s, 10m, 12h, 2d, 03:12, 'yesterday 03:12' or a time like 2026-01-31T14:32:07Z"
-#: Longer input is refused unread.
+#: Longer input is rejected without being parsed.
 _MAX_LENGTH = 64
 #: The end of the year 2999. Later times overflow when they are formatted.
 _LATEST = 32_503_680_000.0
@@ -20,10 +20,11 @@ _TWELVE_HOURS = re.compile(r"\b(1[0-2]|0?[1-9])((?::\d\d){0,2}) ?([ap])m$", re.A
 
 
 def parse_time(text: str, now: float) -> float:
-    """Returns seconds since the epoch. Raises ``ValueError``.
+    """Parses a time typed by the user, and returns it in seconds since the epoch. Raises ``ValueError`` if it is
+    invalid.
 
-    A duration counts back from ``now``. A time without a zone is local. A time of day or a weekday is its most recent
-    occurrence.
+    A duration such as ``12h`` means that long before ``now``. A time without a time zone is local time. A time of day
+    or a weekday means its most recent occurrence.
     """
     try:
         at = _parse(" ".join(text.split()), now) if len(text) <= _MAX_LENGTH else -1.0

@@ -1,4 +1,4 @@
-"""Waits for a cluster to reach a state."""
+"""Waits until a condition on the cluster state becomes true."""
 
 from __future__ import annotations
 

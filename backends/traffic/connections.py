@@ -1,4 +1,4 @@
-"""Stores the sockets that the monitoring process on each node reports, by node and container."""
+"""Stores the network connections of each node and container, as reported by dnet-tui's metrics collectors."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from backends.traffic.pairing import ContainerSockets, Lifetime, SocketPair, pai
 RECENT = 300.0
 #: Maximum number of closed connections remembered; the oldest are dropped first.
 MAX_CLOSED = 50_000
-#: Seconds that the kernel keeps closed connections; a longer pause can miss connections entirely.
+#: Seconds that the kernel keeps a closed connection in TIME_WAIT. If monitoring pauses for longer, some may be missed.
 _TIME_WAIT_SECONDS = 60.0
 #: Seconds between purges of expired entries.
 _PURGE_INTERVAL = 10.0
@@ -43,7 +43,9 @@ class ConnectionTable:
         """Time of each node's last report."""
         self._problems: dict[str, str] = {}
         self._counted: deque[tuple[float, int, int]] = deque()
-        """(time, opened, accepted): the kernel's TCP connection counts for each interval between two reports."""
+        """A (time, opened, accepted) tuple per report from a node: how many TCP connections its containers have opened
+        and accepted since the previous report, according to the kernel's counters.
+        """
         self._revision = 0
         self._latest = self._purged_at = 0.0
         self._cache: tuple[Memo[Traffic], Memo[Traffic]] = (Memo(), Memo())
@@ -57,7 +59,7 @@ class ConnectionTable:
         self._orders[node_id] = hello.order
         self._problems.pop(node_id, None)
         if hello.by != "python":
-            self._problems[node_id] = "reading connections requires Python: install python3 there"
+            self._problems[node_id] = "reading connections requires Python: install python3 on the node"
         elif hello.hidden:
             self._problems[node_id] = "its /proc hides other users' processes (hidepid): connect as root"
 
@@ -78,7 +80,7 @@ class ConnectionTable:
             table, since = self._tables.get((node_id, id)), now
             if table is None:
                 table, since = self._tables.setdefault((node_id, id), ContainerSockets()), 0.0
-            elif id and not paused and sockets.accepted >= table.accepted:  # otherwise it was restarted
+            elif id and not paused and sockets.accepted >= table.accepted:  # a lower count means a restart
                 opened += sockets.opened - sockets.failed - table.opened
                 accepted += sockets.accepted - table.accepted
             table.opened, table.accepted, table.ended = sockets.opened - sockets.failed, sockets.accepted, False

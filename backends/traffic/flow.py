@@ -8,29 +8,29 @@ from backends.model import Key, Value
 
 
 class Via(StrEnum):
-    """How a connection reached its target."""
+    """How a client's connection reached the server, such as directly or through a virtual IP."""
 
     TASK = "task"
-    """The client connected directly to the target's own IP address."""
+    """The client connected directly to the server container's own IP address."""
     VIP = "vip"
-    """The virtual IP of a service."""
+    """The client connected to the virtual IP of a service."""
     MESH = "mesh"
-    """A port published by the routing mesh."""
+    """The client connected to a port published through the routing mesh."""
     HOST = "host"
-    """A port published on the host of the task."""
+    """The client connected to a port on a node, such as a port published in host mode."""
     BRIDGE = "bridge"
-    """A node-local network."""
+    """The connection went through a node-local network, such as ``bridge``."""
 
 
 class FlowEndpoint(Value, frozen=True, kw_only=True):
-    """Client or server of a connection: a swarm object or an external address."""
+    """The client or server of a connection: a service, task, container, node or external host."""
 
     key: Key | None = None
-    """Service, task, container or node; ``None`` if external."""
+    """Identifies the service, task, container or node; ``None`` for an external host."""
     name: str = ""
-    """Display name; the host name or address if external."""
+    """Display name. For an external host, this is its host name or IP address."""
     address: str = ""
-    """Address outside the swarm; empty for objects."""
+    """IP address of an external host; empty for a service, task, container or node."""
 
 
 class Flow(Value, frozen=True, kw_only=True):
@@ -54,7 +54,9 @@ class ListeningPort(Value, frozen=True, kw_only=True):
     """A port that a container listens on."""
 
     container: Key
-    """The container, or its task if that node's engine was not queried."""
+    """Identifies the container. If dnet-tui could not list the containers on that node, identifies the container's task
+    instead.
+    """
     port: int
     protocol: str = "tcp"
     addresses: tuple[str, ...] = ("0.0.0.0",)
@@ -75,7 +77,7 @@ NO_RESPONSE_YET = "no response yet"
 
 
 class Traffic(Value, frozen=True, kw_only=True):
-    """Snapshot of all known connections."""
+    """The network connections and listening ports observed in the cluster during the last few minutes."""
 
     since: float = 0.0
     """Start of uninterrupted monitoring of all accessible nodes, in seconds since the epoch; 0 if none is monitored."""
@@ -83,11 +85,11 @@ class Traffic(Value, frozen=True, kw_only=True):
     """Connections grouped by client, server and port; the groups with the most connections come first."""
     listeners: tuple[ListeningPort, ...] = ()
     unattributed: int = 0
-    """Number of connections that could not be attributed to a flow."""
+    """Number of connections whose client or server could not be identified. They are not included in ``flows``."""
     missing: tuple[tuple[str, str], ...] = ()
-    """(node ID, reason as a sentence fragment) for each node whose connections are not monitored.
+    """The nodes whose connections are not being monitored, as (node ID, reason) pairs.
 
-    The reason is ``NO_RESPONSE_YET`` while the first report is pending.
+    The reason is a phrase such as ``it is down``, or ``NO_RESPONSE_YET`` until the node's first report arrives.
     """
 
 

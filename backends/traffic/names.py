@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable
 from queue import SimpleQueue
 
-#: Maximum number of addresses looked up: a public service has more clients than anyone can read.
+#: Maximum number of addresses looked up. A public service can have far more clients than a user would look through.
 MAX_LOOKUPS = 1000
 
 

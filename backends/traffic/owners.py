@@ -72,7 +72,9 @@ class FlowTarget(NamedTuple):
     network: str
     """Name of the network; empty if unknown."""
     no_listener: bool = False
-    """True if no listener is known at this address, so the port may be a client's source port."""
+    """True if the container is not known to listen on ``port``. The connection may then go in the opposite direction,
+    with ``port`` as the client's source port.
+    """
 
 
 class Owners:
@@ -91,7 +93,7 @@ class Owners:
         self._ports: dict[tuple[int, str], list[PublishedAt]] = defaultdict(list)
         for port in self._relations.ports:
             self._ports[port.port, port.protocol].append(port)
-        #: (node ID, group, container port) of the ports that a node forwards to containers.
+        #: Ports that nodes forward to containers, as (node ID, service ID or short container ID, container port).
         self.forwarded = {
             (node_id, publication.service_id or publication.container_id[:ID_LENGTH], publication.target)
             for publication in self._relations.ports
@@ -175,7 +177,7 @@ class Owners:
 
     def _network(self, node_id: str, address: str) -> Network | None:
         number = ip_address(address)
-        # Nodes whose engine was not queried most likely have the same local networks as ours.
+        # If the node's own networks are unknown, assume that they match those of the engine that dnet-tui is using.
         own = self._subnets.get(node_id) or self._subnets.get(self._snapshot.node_id, ())
         return next((network for subnet, network in (*own, *self._subnets.get("", ())) if number in subnet), None)
 
@@ -184,7 +186,11 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
-        """Returns where a connection to a service went: its task if it has only one, otherwise just the service."""
+        """Returns what to show as the server of a connection to a service.
+
+        If the service has exactly one task, that task must have received the connection, so its endpoint is returned.
+        Otherwise the service is returned. With ``node_id``, only tasks on that node count.
+        """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
         return member.flow_endpoint if member else self.service(service_id)
@@ -223,7 +229,7 @@ class Owners:
             return set()
         candidates: list[Container | Task] = [*self._relations.containers_in(balancer.network)]
         candidates += self._relations.tasks_in(balancer.network.id)
-        # If the load balancers were not queried, it may belong to any node.
+        # If the network's endpoints have not been fetched, the load balancer could be on any node.
         nodes = {end.node_id for end in balancer.network.endpoints if end.ipv4.partition("/")[0] == address}
         return {
             member

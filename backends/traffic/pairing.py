@@ -16,7 +16,7 @@ from backends.model.network import LAN_DRIVERS
 from backends.traffic.flow import Flow, FlowEndpoint, Via, is_loopback
 from backends.traffic.owners import GATEWAY, FlowTarget, Member, Owners
 
-#: Clients whose addresses the routing mesh hides.
+#: Placeholder for external clients whose addresses the routing mesh hides.
 OUTSIDE = FlowEndpoint(name="outside")
 
 
@@ -34,9 +34,9 @@ class Lifetime(NamedTuple):
     """When a connection was first seen and closed, in seconds since the epoch."""
 
     since: float = 0.0
-    """0 if it was already open at the first report."""
+    """When the connection was first seen; 0 if it was already open when monitoring began."""
     closed: float = 0.0
-    """0 while it is open."""
+    """When the connection was closed; 0 while it is still open."""
     unread: bool = False
     """True if the connection is treated as closed only because its node is no longer monitored."""
 
@@ -61,7 +61,9 @@ class ContainerSockets:
     accepted: int = 0
     """Total number of TCP connections accepted, according to the kernel."""
     calls: int = 0
-    """Number of outgoing TCP connections that were actually observed."""
+    """Number of outgoing TCP connections that dnet-tui saw in the socket table. Very short connections are missed, so
+    this can be lower than ``opened``.
+    """
     ended: bool = False
 
     def close(self, now: float, *, unread: bool = False) -> None:
@@ -75,7 +77,7 @@ class ContainerSockets:
                 self.ends[end] = Lifetime(life.since, now, unread)
 
 
-#: Tables by (node ID, short container ID); the node's own has an empty container ID.
+#: Sockets by (node ID, short container ID). For the node's own sockets, the container ID is empty.
 Tables = Mapping[tuple[str, str], ContainerSockets]
 
 
@@ -100,7 +102,7 @@ class _FlowKey(NamedTuple):
     """The fields that connections must share to be counted together as one client-to-server traffic flow."""
 
     caller: FlowEndpoint
-    """The client. Like the server, ``called``, it has an empty name if it cannot be identified."""
+    """The client. Its name is empty if it cannot be identified; the same goes for the server, ``called``."""
     called: FlowEndpoint
     port: int
     protocol: str
@@ -115,7 +117,9 @@ class _ServerSocket(NamedTuple):
     end: SocketPair
     lifetime: Lifetime
     target: FlowTarget | None
-    """The final destination, if a node forwards the connection."""
+    """If the socket is on a node's published port, the service or container that the port is forwarded to; otherwise
+    ``None``.
+    """
 
 
 def pair(tables: Tables, owners: Owners, after: float = 0.0) -> Pairing:
@@ -132,7 +136,9 @@ class _PairingBuilder:
         self._arrived: dict[tuple[str, int, int, str], list[_ServerSocket]] = defaultdict(list)
         """Server-side sockets by (protocol, client port, server port, ID of the service, container or node)."""
         self._callers: dict[tuple[str, int, Via], set[Member]] = defaultdict(set)
-        """Clients seen connecting, keyed by (ID of the serving service, container or node, port, route taken)."""
+        """The clients of each server, keyed by (ID of the server's service, container or node, port, how they
+        connected).
+        """
         self._counts: dict[_FlowKey, list[int]] = defaultdict(lambda: [0, 0])
         self._targets: dict[tuple[object, ...], FlowTarget | None] = {}
         self._result = Pairing()
@@ -185,13 +191,16 @@ class _PairingBuilder:
     def _network(self, member: Member, address: str) -> str:
         """Returns the name of the Docker network that a container's own ``address`` belongs to; empty if unknown."""
         network = self._owners.owner(member.node_id, address).network
-        # If its node's engine was not queried: the gateway bridge is a task's only local network.
+        # If the network is unknown and the container is a task, assume docker_gwbridge, a task's only local network.
         return network.name if network else GATEWAY if member.group != member.id else ""
 
     # -- callers ----------------------------------------------------------------------------------------
 
     def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
-        """Returns an outgoing connection's destination, or ``None`` to hide it, as when a container calls itself."""
+        """Returns the server that an outgoing connection goes to.
+
+        Returns ``None`` for a connection that should not be shown, such as one from a container to itself.
+        """
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
         if key not in self._targets:
             self._targets[key] = self._find_target(member, end)

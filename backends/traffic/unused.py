@@ -21,7 +21,8 @@ class UnusedDependency(Value, frozen=True, kw_only=True):
     caller: Service
     called: Service
     variable: str
-    """Location of the reference: an environment variable, a label or the command."""
+    """Where ``caller`` mentions ``called``: the name of an environment variable or label, or the text ``its command``.
+    """
     no_shared_network: bool
     """True if the two services share no network and therefore cannot connect."""
 
@@ -36,7 +37,9 @@ class UnusedPort(Value, frozen=True, kw_only=True):
     published: bool = False
     """Whether the port is published; ``port`` is then the published port rather than the container port."""
     loopback: bool = False
-    """Whether the container listens on loopback only, which makes the port unreachable."""
+    """Whether the container listens only on a loopback address, so that nothing outside the container can reach the
+    port.
+    """
 
 
 class Unused(Value, frozen=True, kw_only=True):
@@ -83,7 +86,7 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
     dependencies = []
     for caller, called, variable in _REFERENCES.get(snapshot, (snapshot.services,), lambda: _references(snapshot)):
         if {caller.id, called.id} <= unread:
-            continue  # reading either end would be enough
+            continue  # neither end is fully monitored, so a connection could have been missed
         if (caller.key, called.key) not in connected and is_up(caller) and is_up(called):
             shared = {n.id for n in index.networks_of(caller) if not n.ingress}
             apart = shared.isdisjoint(n.id for n in index.networks_of(called))
@@ -137,7 +140,7 @@ def _owner(container: Container, snapshot: Snapshot) -> Service | Container:
 
 
 def _unused_networks(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...]:
-    # Other flows are node-local, where a network may have the same name.
+    # Other connections use node-local networks, whose names could be the same as that of a swarm network.
     used = {flow.network for flow in traffic.flows if flow.via in (Via.TASK, Via.VIP, Via.MESH)}
     unread = (snapshot.services[id] for id in _unread(traffic, snapshot) & snapshot.services.keys())
     used |= {network.name for service in unread for network in relations(snapshot).networks_of(service)}

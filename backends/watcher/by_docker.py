@@ -21,7 +21,8 @@ from backends.model.node_reports import ContainerCounters, LoadReport, NodeCount
 _REQUEST_COST, _CPU_BUDGET = 0.01, 0.02
 #: Concurrent requests: engines before 23.0 take a second for each.
 _MAX_CONCURRENT = 8
-#: Up to this many containers per node, each round reads all. Above it, those on screen and ``_BATCH_SIZE`` others.
+#: On a node with up to ``READ_ALL_LIMIT`` containers, each round polls all of them. On a node with more, it polls those
+#: on screen and ``_BATCH_SIZE`` others.
 READ_ALL_LIMIT, _BATCH_SIZE = 200, 10
 #: Seconds between the first two samples of a container: a rate needs two.
 _SECOND_SAMPLE_DELAY = 2.0
@@ -41,7 +42,7 @@ async def reports(
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_MAX_CONCURRENT)
     polled: dict[str, None] = {}  # least recently polled first
-    owed = 0.0  # time until which the budget is spent
+    owed = 0.0  # earliest start of the next round that stays within the CPU budget
 
     async def fetch_stats(id: str) -> ContainerCounters | BackendError:
         async with gate:
@@ -49,7 +50,7 @@ async def reports(
                 params = {"stream": "false", "one-shot": "true"}
                 return counters(await engine.call("GET", f"/containers/{id}/stats", params=params), memory)
             except (ApiError, TimedOut) as error:
-                return error  # it just stopped, or hangs; other errors end the polling
+                return error  # the container has just stopped, or hangs; other errors end the polling
 
     async def read(names: Sequence[str], running: Mapping[str, str], pause: float, again: bool = False) -> LoadReport:
         started = loop.time()
@@ -83,7 +84,8 @@ async def reports(
             yield await read(new, running, pause, again=True)
         while (left := owed - loop.time()) > 0:
             await asyncio.sleep(min(left, _SECOND_SAMPLE_DELAY) if is_partial else left)
-            # Scrolling does not wait for the next round, unless the budget is overdrawn by more than one burst.
+            # If the user scrolls to containers without metrics, start the next round early, unless polling is already
+            # more than one full round over the CPU budget.
             now = shown()
             unread = now is None or any(name in running and name not in polled for name in now)
             if is_partial and unread and owed - loop.time() < READ_ALL_LIMIT * _REQUEST_COST / _CPU_BUDGET:

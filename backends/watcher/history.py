@@ -1,4 +1,4 @@
-"""Recent metrics history of containers and nodes, in bounded memory."""
+"""Stores the recent metrics of containers and nodes for graphs, in a limited amount of memory."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ STEP = 5
 _WIDTH = 6
 #: Steps stored per container, and in total; with many containers each gets fewer.
 SHORT, MAX_TOTAL_STEPS = 48, 100_000
-#: Steps stored for containers that were on screen or marked, and how many of the latest such containers.
+#: ``LONG`` steps are stored for the ``MAX_PINNED`` containers that were most recently on screen or marked.
 LONG, MAX_PINNED = 120, 300
 #: Index of the upper 16 bits of a 32-bit float. They are precise to 1 in 128, which is enough for a graph.
 _UPPER = 1 if sys.byteorder == "little" else 0
 
-#: Names of containers, and the values of each.
+#: One step of one node: the container IDs, and a flat array with ``_WIDTH`` values for each of them.
 _Step = tuple[tuple[str, ...], "array[int]"]
 
 
@@ -65,7 +65,7 @@ class LoadHistory:
         if before[0] == names:
             names = before[0]  # share one tuple between steps
         if steps and not passed:
-            # The upper halves sort like the floats they come from.
+            # The upper 16 bits compare in the same order as the full floats, so ``max`` works on them directly.
             values = array("H", map(max, before[1] if names is before[0] else _in_order(before, names), values))
             steps.pop()
         new = min(max(1, passed), LONG) if steps else 1  # a sample covers all the time since the previous one
@@ -106,7 +106,10 @@ class LoadHistory:
 
 
 def _in_order(step: _Step, names: Collection[str]) -> array[int]:
-    """Returns the metrics in ``step`` in the order of the container IDs in ``names``, with zeros if missing."""
+    """Reorders the stored metrics of one sample (``step``) to match the container IDs in ``names``.
+
+    A container that is not in the sample gets zeros.
+    """
     at = {name: number * _WIDTH for number, name in enumerate(step[0])}
     values = array("H")
     for name in names:

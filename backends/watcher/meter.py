@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from backends.model.load import Load, NodeLoad, PackedLoads, pack
 from backends.model.node_reports import ContainerCounters, LoadReport
 
-#: Weight of the newest sample in the moving averages of CPU throttling and of our own cost.
+#: Weight of the newest sample in the moving averages of CPU throttling and of the collector's own CPU use.
 _NEWEST = 0.2
 
 #: A node's counters are stored packed: as objects, those of 10,000 containers take 3 MB more.
@@ -30,9 +30,9 @@ class Meter:
         """
 
     def update(self, report: LoadReport, now: float) -> NodeLoad | None:
-        """Returns the node's load since the previous report, or ``None`` for the first report.
+        """Returns the resource usage of the node and its containers since the previous report.
 
-        ``now`` is in seconds since the epoch.
+        Returns ``None`` for the first report, because a rate needs two samples. ``now`` is in seconds since the epoch.
         """
         seconds, first = report.at - self._at, not self._at
         if not first and seconds <= 0:

@@ -1,4 +1,6 @@
-"""The shell command that starts the metrics collector on a node, and the input that it needs first."""
+"""The shell command that starts dnet-tui's metrics collector on a node, and the collector's source code, which is sent
+to the command's stdin.
+"""
 
 from backends.node_program import METRICS
 

@@ -50,17 +50,17 @@ LOAD, TRAFFIC = 2.0, 5.0
 SLOW = 30.0
 #: Initial and maximum seconds before a node is retried; the delay doubles while it sends nothing.
 _RETRY_DELAY, _MAX_RETRY_DELAY = 2.0, 30.0
-#: Seconds of falling back to Docker's stats API before the watcher is retried.
+#: Seconds to use Docker's stats API before trying again to start the metrics collector.
 _FALLBACK_PERIOD = 60.0
-#: Seconds without output, on top of three intervals, before a watcher counts as stuck.
+#: A metrics collector counts as stuck if it sends nothing for three reporting intervals plus this many seconds.
 _TIMEOUT = 10.0
-#: Seconds over which metrics of several nodes are batched, and the same for a node's first metrics.
+#: Seconds to wait so that the metrics of several nodes are published together. A node's first metrics wait less.
 _BATCH_DELAY, _FIRST_DELAY = 0.7, 0.1
-#: Seconds after a key press before metrics are computed, and their maximum delay: key presses are drawn first.
+#: A key press postpones computing metrics by ``_KEY_DELAY`` seconds, up to ``_MAX_DELAY``, so the UI redraws first.
 _KEY_DELAY, _MAX_DELAY = 0.15, 3.0
-#: Nodes whose watcher is started at the same time.
+#: Maximum number of metrics collectors that are being started at the same time.
 _MAX_CONCURRENT = 16
-#: Startup delay of a new watcher in seconds per swarm node, so that all nodes are listed before metrics load.
+#: Starting a metrics collector is delayed by this many seconds per swarm node, so that the nodes' objects load first.
 _WAIT_PER_NODE = 0.01
 #: Longest line that a node may send.
 _MAX_LINE = 32 << 20
@@ -85,9 +85,13 @@ class Watchers:
         self._request = WatchRequest()
         self._on_screen = Interest()
         self._request_changed = asyncio.Event()
-        """Set, and replaced by a new event, when ``_request`` changes."""
+        """Wakes up waiting coroutines when the UI needs different data (``_request``). Each time the event is set, a
+        new one replaces it.
+        """
         self._links_changed = asyncio.Event()
-        """Set, and replaced by a new event, when the connection state of any node changes."""
+        """Wakes up waiting coroutines when any node connects or disconnects. Each time the event is set, a new one
+        replaces it.
+        """
         self._processes: tuple[ProcessReport, ProcessReport] | None = None
         """The last two process lists of the container whose processes are on screen, for computing CPU use."""
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -98,11 +102,13 @@ class Watchers:
         They are processed in batches: handling each report on arrival would delay drawing after a key press.
         """
         self._traffic_dirty = False
-        """True if connections opened or closed since the last frame."""
+        """True if the network connections have changed since the UI was last notified."""
         self._publish_timer: asyncio.TimerHandle | None = None
         self._sync_timer: asyncio.TimerHandle | None = None
         self._idle_at = self._publish_deadline = 0.0
-        """After a key press, publishing metrics is postponed until ``_idle_at``, but not past ``_publish_deadline``."""
+        """After a key press, updating the metrics in the UI is postponed until ``_idle_at``, but never beyond
+        ``_publish_deadline``.
+        """
         self._unsubscribe = store.subscribe(self._changed)
 
     def watch(self, interest: Interest) -> None:
@@ -387,7 +393,7 @@ class Watchers:
                 new[node_id] = node_load
         for node_id, node_load in new.items():
             if not node_load.at:
-                self.history.forget(node_id)  # a graph has no gaps
+                self.history.forget(node_id)  # graphs cannot show a gap, so start over
         if new:
             self._store.update_load(new)
         if moved:

@@ -47,9 +47,9 @@ class SystemClock:
 
 @contextlib.asynccontextmanager
 async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[], float]) -> AsyncIterator[None]:
-    """Like ``asyncio.timeout``, but some time does not count, such as time spent receiving data.
+    """Like ``asyncio.timeout``, but some time does not count towards the limit, such as time spent receiving data.
 
-    ``excluded_time`` returns the total of those seconds so far.
+    ``excluded_time`` is a function that returns the running total of the seconds that do not count.
     """
     deadline = clock.monotonic() + seconds - excluded_time()
     cancel: Callable[[], object]
@@ -70,7 +70,7 @@ async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[]
 
 
 class WakeableTimer:
-    """Timer whose wait can be ended early."""
+    """An asyncio sleep that another task can interrupt by calling ``wake``."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock

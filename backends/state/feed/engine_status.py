@@ -1,4 +1,4 @@
-"""Status that one engine reports about itself: its clock, its node and its role in the swarm."""
+"""Tracks what a Docker engine reports about itself: its clock, its node ID and its role in the swarm."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from backends.state.fold.inputs import ClockChanged, ClockMeasured, Dirty, Engin
 from backends.state.manager_problems import plain_error, why_no_manager
 from backends.state.store import Store
 
-#: Seconds by which prefetched responses may predate the session (``backends.engine.prefetch``).
+#: Maximum age in seconds of the responses that ``backends.engine.prefetch`` requests early during startup.
 PREFETCH_AGE = 1.0
 #: Seconds by which an engine's clock must fall behind the known offset to count as set back.
 _STEP = 1.0
-#: Seconds before an engine's report that it is not in a swarm is trusted. A stopping engine reports that until its
-#: containers have exited, and accepts no new connections. The swarm state is dropped once it accepts one, or still
-#: reports the same after this time.
+#: Seconds to wait before believing that an engine has left the swarm. An engine that is shutting down also reports
+#: "not in a swarm" until its containers have exited, but it accepts no new connections. So the swarm's objects are
+#: dropped only when the engine accepts a new connection, or when this time has passed.
 _LEAVE_GRACE = 20.0
 STOPPING = "The engine is being stopped."
 #: States in which an engine does not report its node ID.
@@ -37,7 +37,9 @@ class EngineStatus:
     def __init__(
         self, store: Store, schedule: QuerySchedule, clock: Clock, *, primary: bool, expected_node_id: str = ""
     ) -> None:
-        """``expected_node_id`` is the swarm node that this engine must belong to; if empty, any node is accepted."""
+        """``expected_node_id`` is the ID of the swarm node that the connection is supposed to reach. If it is empty,
+        any node is accepted.
+        """
         self._store, self._schedule, self._clock, self._primary = store, schedule, clock, primary
         self._expected_node_id = expected_node_id
         self._offset: float | None = None
@@ -46,14 +48,18 @@ class EngineStatus:
         self.problem = ""
         """Status message while the engine is shutting down; otherwise empty."""
         self.first_at: float | None = None
-        """Time, by the engine's clock, at which its objects were first listed after the first connection."""
+        """Time at which dnet-tui first connected, by the engine's clock; ``None`` after a reconnect.
+
+        The first list of each kind of object is dated no later than this, because it may have been requested early
+        during startup.
+        """
         self.node_id = ""
         self.fresh = 0.0
-        """Time of the last data from the engine, by the local clock."""
+        """When data was last received from the engine, in seconds since the epoch on this machine's clock."""
         self.last_seen = 0.0
-        """Time of the last data from the engine, by the monotonic clock."""
+        """When data was last received from the engine, in monotonic seconds."""
 
-    # -- its clock --------------------------------------------------------------------------------------
+    # -- engine clock -----------------------------------------------------------------------------------
 
     def mark_alive(self) -> None:
         self.fresh = self._clock.time()
@@ -64,7 +70,9 @@ class EngineStatus:
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
-        """Fetches everything again if an event's timestamp shows that the engine's clock was set back."""
+        """Checks a Docker event's timestamp. If it shows that the engine's clock was set back, schedules a reload of
+        the node's containers and other local objects.
+        """
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:
             self._set_offset(offset)
@@ -76,7 +84,7 @@ class EngineStatus:
             self._store.apply([ClockChanged(self.engine_time() - _STEP, self.node_id, self._primary)])
             self._schedule.refresh_suggestions(self._clock.monotonic())
 
-    # -- its role in the swarm --------------------------------------------------------------------------
+    # -- swarm role -------------------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
         """Records a new connection to the engine. Returns snapshot updates from its ``docker info``.
@@ -177,7 +185,8 @@ class EngineStatus:
             self._schedule.swarm_unavailable = True
             return [ManagerProblem(plain_error(membership.error))]
         if manager:
-            # No error does not yet prove recovery: while the swarm is unavailable, the pending query decides.
+            # ``docker info`` without an error does not prove that the swarm has recovered. Only a successful
+            # ``GET /swarm`` clears the problem.
             return [] if self._schedule.swarm_unavailable else [ManagerProblem("")]
         self._schedule.swarm_unavailable = False
         return [ManagerProblem(why_no_manager(info))]

@@ -1,4 +1,4 @@
-"""Finds another manager through which to read and change the swarm, after the one in use has failed."""
+"""Switches to another swarm manager when the manager that dnet-tui is connected to fails."""
 
 from __future__ import annotations
 
@@ -19,26 +19,33 @@ _log = logging.getLogger(__name__)
 
 #: Seconds that a failure must last before other managers are contacted.
 GRACE = 2.0
-#: Seconds that the failed manager gets to recover once another is known to work. The cause may have been this machine's
-#: network or an election, which affect all managers alike.
+#: Seconds to wait for the failed manager to recover after another manager has responded. The cause may have been this
+#: machine's network or a leader election, which affect all managers alike.
 LAST_CHANCE = 2.0
 #: Seconds between attempts on one manager, and the timeout of an attempt.
 RETRY_DELAY, ATTEMPT_TIMEOUT = 2.0, 30.0
 
 
 def failure(snapshot: Snapshot) -> str:
-    """Returns how the primary engine has failed; empty if it has not, or if the swarm is unknown."""
+    """Returns a message if the manager that dnet-tui is using is disconnected or has lost quorum.
+
+    Returns an empty string if that manager works, or if the swarm's nodes have not been loaded yet.
+    """
     if snapshot.swarm is None or snapshot.node_id not in snapshot.nodes or snapshot.link.state is LinkState.CONNECTING:
         return ""
     name = snapshot.node_name(snapshot.node_id)
     if snapshot.link.state is not LinkState.LIVE:
         return f"{name} is disconnected. {snapshot.link.problem}"
-    # A demotion is no failure, and the next step, ``docker swarm leave``, must still reach that machine.
+    # Being demoted is not a failure. The user's next step, ``docker swarm leave``, must still go to that machine.
     return f"{name} is cut off from the quorum." if snapshot.manager_problem and snapshot.is_manager else ""
 
 
 def switched(snapshot: Snapshot, info: EngineInfo, link: Link) -> Snapshot:
-    """Returns ``snapshot`` with the engine ``info`` as the primary one, and the previous one as an ordinary node."""
+    """Returns the cluster state after a failover to another manager.
+
+    ``info`` is the new manager's ``docker info``, and ``link`` is the state of the connection to it. The failed manager
+    remains in the result as an ordinary node.
+    """
     assert snapshot.engine is not None
     old, new = snapshot.node_id, info.swarm.node_id
     links = {**snapshot.links, old: changed(snapshot.link, node_id=old)}
@@ -57,7 +64,9 @@ def switched(snapshot: Snapshot, info: EngineInfo, link: Link) -> Snapshot:
 
 
 class Failover:
-    """Tries all other managers for as long as the primary engine is failing, and switches to the first that works."""
+    """While the manager that dnet-tui is using is failing, tries all other managers and switches to the first one that
+    works.
+    """
 
     def __init__(
         self,
@@ -68,9 +77,12 @@ class Failover:
         recheck: Callable[[], None],
         switch: Callable[[Engine, EngineInfo], None],
     ) -> None:
-        """``connected`` returns a node's engine if it is connected and usable. Otherwise ``create`` may offer another.
+        """Sets up the failover with four callbacks.
 
-        ``recheck`` queries the primary engine again. ``switch`` takes over the engine that it receives.
+        - ``connected`` returns the existing, working Docker connection to a node, or ``None``.
+        - ``create`` returns a new Docker client for a node that has no such connection, or ``None`` if it cannot.
+        - ``recheck`` queries the failed manager again, in case it has recovered.
+        - ``switch`` makes dnet-tui use the given manager, and becomes responsible for closing its client.
         """
         self._clock = clock
         self._connected, self._create, self._recheck, self._switch = connected, create, recheck, switch
@@ -78,7 +90,10 @@ class Failover:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def update(self, snapshot: Snapshot) -> None:
-        """Starts or ends the search. Call it whenever the state of a connection has changed."""
+        """Starts looking for another manager if the current one is failing, and stops looking if it has recovered.
+
+        Call this whenever the state of a connection to an engine changes.
+        """
         failing = not self._closed and bool(failure(snapshot))
         if failing == self._searching:
             return
@@ -100,11 +115,15 @@ class Failover:
 
     def _cancel(self) -> None:
         for task in self._tasks:
-            if not task.cancelling():  # otherwise it is closing its engine
+            if not task.cancelling():  # a second cancel would interrupt it while it closes its connection
                 task.cancel()
 
     async def _try(self, node: Node, swarm_id: str) -> None:
-        """Switches to ``node`` once it works. It is cancelled by any switch, and if the primary engine recovers."""
+        """Keeps trying to reach the manager ``node``, and switches to that manager once it works.
+
+        This coroutine is cancelled if dnet-tui switches to a different manager first, or if the failed manager
+        recovers.
+        """
         await self._clock.sleep(GRACE)
         own: Engine | None = None
         try:
@@ -128,7 +147,11 @@ class Failover:
 
 
 async def _verified(engine: Engine, node: Node, swarm_id: str, *, connect: bool) -> EngineInfo | None:
-    """Returns the engine's info if it is the manager ``node`` of the swarm ``swarm_id``, and has quorum."""
+    """Checks that ``engine`` is a usable replacement manager. Returns its ``docker info`` if so, and ``None``
+    otherwise.
+
+    The engine must be the expected ``node``, belong to the swarm ``swarm_id``, and have quorum.
+    """
     try:
         async with asyncio.timeout(ATTEMPT_TIMEOUT):
             if connect:

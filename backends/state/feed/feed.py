@@ -28,11 +28,11 @@ from backends.state.wording import duration
 
 _log = logging.getLogger(__name__)
 
-#: Seconds until the next attempt after a loss: doubles from the first value to the second, plus jitter.
+#: Seconds to wait before reconnecting. The wait doubles from ``FIRST_WAIT`` up to ``MAX_WAIT``, plus random jitter.
 FIRST_WAIT, MAX_WAIT, JITTER = 0.5, 4.0, 0.2
 #: Seconds until the next attempt after permission was denied, which only an administrator can fix.
 DENIED_WAIT = 10.0
-#: Maximum seconds for closing.
+#: Timeout in seconds for stopping the background tasks, and for closing the connection.
 CLOSE_TIMEOUT = 2.0
 
 
@@ -63,9 +63,11 @@ class Feed:
         engine_count: Callable[[], int] = lambda: 1,
         link: Link | None = None,
     ) -> None:
-        """``engine_count`` returns how many engines dnet-tui monitors. The more there are, the slower it polls.
+        """Prepares to monitor one Docker engine. Call ``start`` to connect.
 
-        ``link`` is the state to continue from, if the engine has responded before.
+        ``engine_count`` returns how many engines dnet-tui monitors; the more there are, the less often each is polled.
+        If this engine was already being monitored, as after a failover, pass the last state of its connection as
+        ``link``.
         """
         self.engine = engine
         self._store, self._clock, self._rand = store, clock, rand
@@ -92,7 +94,9 @@ class Feed:
             self._lost_at = None if link.state is LinkState.LIVE else link.fresh
         self._up_since: float | None = None
         self.wrong_engine: WrongEngine | None = None
-        """Set while the connection reaches a different node's engine, whose data must not be attributed to this node.
+        """The error, if the connection has reached a different node than intended; otherwise ``None``.
+
+        Data from such a connection must not be shown under the intended node's name.
         """
 
     # -- public -----------------------------------------------------------------------------------------
@@ -113,7 +117,9 @@ class Feed:
         self._retry.wake()
 
     def reconnect(self) -> None:
-        """Like ``retry``, but a lost connection counts as connecting until the result is known."""
+        """Retries a lost connection to the engine immediately, and shows its state as "connecting" until the attempt
+        has finished.
+        """
         if self._link.state is not LinkState.LIVE:
             self._publish_link(self._make_link(LinkState.CONNECTING))
             self.retry()
@@ -125,7 +131,9 @@ class Feed:
         self._retry.wake()
 
     def abandon(self) -> None:
-        """Stops following the engine but leaves it open, for another feed to take over."""
+        """Stops polling the engine and reading its events, but leaves the connection open so that another ``Feed`` can
+        use it.
+        """
         for task in filter(None, (self._main, *self._tasks)):
             task.cancel()
 
@@ -154,7 +162,7 @@ class Feed:
             except Exception as error:
                 _log.exception("the feed of %s failed", self.engine.endpoint)
                 problem = BackendError(f"Unexpected error: {error}", original=repr(error))
-            # A session that ends at once is one more failure, not a new loss.
+            # A connection that drops right after connecting counts as a failed attempt, so the backoff keeps growing.
             lasted = self._up_since is not None and self._clock.monotonic() - self._up_since > MAX_WAIT
             attempt = 1 if lasted else attempt + 1
             wait: float | None = min(MAX_WAIT, FIRST_WAIT * 2.0 ** min(attempt - 1, 10)) * (1.0 + JITTER * self._rand())

@@ -40,8 +40,8 @@ from backends.state.store import Store
 
 _log = logging.getLogger(__name__)
 
-#: Seconds by which a response counts as older than its request: an engine records and reports a change at about, not
-#: exactly, the same time.
+#: A response is dated this many seconds before its request. An engine may emit an event slightly before the change is
+#: visible in its API.
 _MARGIN = 0.05
 #: Maximum concurrent swarm queries. Without a leader each one hangs, and the engine's remaining threads must stay free
 #: for containers.
@@ -50,9 +50,9 @@ _MAX_SWARM_QUERIES = 2
 #: engine waiting for a leader takes more than twice as long to report the error.
 _SWARM_TIMEOUT, _MIN_RATE = 8.0, 200_000.0
 
-#: Seconds for which a connection keeps counting as slow.
+#: Seconds for which a connection is treated as slow after it was last found to be slow.
 _SLOW_FOR = 60.0
-#: Objects of a listing that are compared at a time.
+#: Number of objects from a list response that are merged into the snapshot per batch.
 _FOLD_BATCH_SIZE = 250
 
 
@@ -95,13 +95,13 @@ class Fetcher:
         except NotManager:
             self._schedule.manager = False
             self._schedule.on_failure(fetch, self._clock.monotonic())
-            # The engine itself reports its new role, and whether that lasts.
+            # Fetch ``docker info`` again to learn the engine's new role.
             self._schedule.mark([Dirty(Kind.ENGINE, "whole")], self._store.snapshot, self._clock.monotonic())
         except (TimedOut, Unreachable, Disconnected, PermissionRefused) as error:
             return error
         except NotFound as error:
             if fetch.network:
-                # No endpoint is on this node, or the network was just removed, which its event reports.
+                # Either the network has no endpoint on this node, or it was just removed and an event will follow.
                 self._schedule.on_response(fetch, self._clock.monotonic(), 0, 0)
                 return None
             if fetch.scope is None or not fetch.scope.services:
@@ -120,7 +120,10 @@ class Fetcher:
         return None
 
     def slow(self, since: float) -> None:
-        """Records that the connection has been slow from ``since`` until now."""
+        """Marks the connection to the engine as slow, so that queries are sent one at a time for a while.
+
+        ``since`` is the monotonic time at which the slowness began.
+        """
         self._schedule.slow_until = self._clock.monotonic() + _SLOW_FOR
         self._engine.report_slow(since)
 
@@ -153,7 +156,7 @@ class Fetcher:
         if query.kind in (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE):
             await self._send(query)
             return
-        # All others may involve the managers.
+        # All other queries may have to wait for the swarm's leader.
         async with self._gate:
             limit = _SWARM_TIMEOUT + self._schedule.size_of(query.kind) / _MIN_RATE
             try:

@@ -29,16 +29,16 @@ MAX_PER_FOLD = 800
 STEADY_RATE, STEADY_AFTER, STEADY_BATCH = 50, 2.0, 0.3
 #: A steady stream of more than ``FLOOD_RATE`` events a second is collected for ``FLOOD_BATCH`` seconds instead.
 FLOOD_RATE, FLOOD_BATCH = 200, 0.5
-#: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
+#: Seconds of past events to request when first connecting. The engine may no longer have all of them.
 HISTORY = 3600.0
-#: Seconds by which a replay begins before the newest known event: an engine stops its replay at the first older event,
-#: and those of the swarm carry another machine's time.
+#: After a reconnect, past events are requested from this many seconds before the newest known event. The engine scans
+#: its buffer backwards and stops at the first older event, and swarm events are timestamped by another machine's clock.
 OVERLAP = 5.0
-#: Seconds after opening a stream within which events count as replay.
+#: Events that arrive within this many seconds of opening the stream may be past events rather than live ones.
 REPLAY_WITHIN = 2.0
 #: Seconds until the next attempt to open a stream.
 RETRY_DELAY = 5.0
-NO_EVENTS = "No events: the engine's event stream does not open; lists are polled every few seconds instead."
+NO_EVENTS = "No events: cannot open the engine's event stream; lists are polled every few seconds instead."
 #: Number of events that an engine keeps (moby daemon/events: eventsLimit), and the larger number remembered here.
 _ENGINE_EVENT_LIMIT, _REMEMBERED = 256, 512
 #: Seconds by which the estimate of an engine's clock may be off.
@@ -69,17 +69,25 @@ class EventListener:
         """Error message if the engine responds but its event stream does not work; otherwise empty."""
         self._pending: list[Event] = []
         self._busy_for = self._batch_at = 0.0
-        """Seconds for which events have exceeded ``STEADY_RATE``, less the lulls; and the time of the last batch."""
+        """``_busy_for`` is how long events have been arriving faster than ``STEADY_RATE`` per second, in seconds. It
+        decreases during quiet periods. ``_batch_at`` is the time at which the last batch of events arrived.
+        """
         self._timer = WakeableTimer(clock)
         self._newest = self._newest_of_swarm = 0.0
-        """Timestamps of the newest local event and the newest swarm event, each by the clock that produced it."""
-        self._seen: dict[object, bool] = {}
-        """Keys of recent events, for recognising replays. Holds more events than the engine's replay buffer.
+        """Timestamps of the newest node-local event and of the newest swarm event received so far.
 
-        The value is true for local events and false for swarm events.
+        They are kept separately because swarm events are timestamped by the leader's clock.
+        """
+        self._seen: dict[object, bool] = {}
+        """Hashes of recent Docker events, for recognising those that the engine sends again after a reconnect.
+
+        Each hash maps to ``True`` for a node-local event and ``False`` for a swarm event. This holds more events than
+        the engine's own buffer.
         """
         self._unindexed: deque[Event] = deque(maxlen=_REMEMBERED)
-        """Newest events that have not been added to ``_seen`` yet. ``_seen`` is needed only after a reconnect."""
+        """Recent events whose hashes have not been added to ``_seen`` yet. Hashing is put off because ``_seen`` is
+        needed only after a reconnect.
+        """
         self._was_down = False
         """True if the engine has been down (not listening on its socket) since the previous connection."""
         self._last_session_end = 0.0
@@ -87,20 +95,31 @@ class EventListener:
         self._seen_again = False
         """True if the past events that the engine replayed on this connection included some already seen."""
         self._listed_until = 0.0
-        """Time, by the engine's clock, up to which the object lists fetched on this connection reflect all changes."""
+        """Time at which the event stream was opened, by the engine's clock, minus a margin.
+
+        Older events need not trigger a refetch, because the object lists fetched on connecting already reflect them.
+        """
         self._replay_until = 0.0
         self._possible_gap_since: float | None = None
-        """Start of a period in which events may have been missed.
+        """Start of a period in which events may have been missed because the connection was down.
 
-        Cleared once the past events that the engine replays after a reconnect prove that none were.
+        Reset to ``None`` once the past events that the engine sends after the reconnect show whether any were missed.
         """
         self._history: tuple[float, float] | None = None
-        """The period that the first replay should cover, by the engine's clock."""
+        """Start and end of the period for which past events were requested on the first connection, by the engine's
+        clock.
+        """
         self._replayed: list[float] | None = []
-        """Times of the first replay's events; ``None`` once it is known whether the engine had dropped older ones."""
+        """Timestamps of the past events received on the first connection.
+
+        They are counted to detect that the engine's event buffer was full, which means that older events were dropped.
+        ``None`` once that check is done.
+        """
         self._knows_start = False
         self._networks: Mapping[str, Network] = {}
-        """The networks in which the engine's start was last looked for."""
+        """The networks that ``_mark_engine_start`` last searched for ``bridge``, whose creation time shows when the
+        engine started. Kept to avoid repeating the search.
+        """
 
     async def listen(self) -> None:
         """Reads Docker events until the stream ends, then raises the error that ended it.
@@ -134,7 +153,7 @@ class EventListener:
         self._replay_until = 0.0
         newest = self._newest or self._newest_of_swarm
         since = min(newest, now) - OVERLAP if newest else self._listed_until - HISTORY
-        # An engine that reported nothing yet can only have lost events by a restart.
+        # If no event has been received yet, a gap is suspected only if the engine was down in the meantime.
         self._possible_gap_since = newest or (self._last_session_end if self._was_down else 0.0) or None
         self._was_down = self._was_down and self._possible_gap_since is not None
         self._seen_again = False
@@ -159,9 +178,11 @@ class EventListener:
         raise Disconnected("The engine ended the event stream.")
 
     def _pause_after(self, events: int) -> float:
-        """Records a batch of ``events``, and returns the seconds for which to collect the next; 0 for no delay.
+        """Returns how many seconds to wait before reading more Docker events, given the number of ``events`` just
+        received.
 
-        However large it is, a single batch does not make a steady stream.
+        While events keep arriving at a high rate, waiting produces larger batches, which saves CPU. Otherwise the
+        result is 0, even after a single large batch.
         """
         now = self._clock.monotonic()
         elapsed, self._batch_at = now - self._batch_at, now
@@ -227,7 +248,11 @@ class EventListener:
             self._on_dirty()
 
     def _mark_overflow(self, events: Sequence[Event]) -> None:
-        """Marks a gap before the first replay if that fills the engine's buffer, which then drops older events."""
+        """Adds an "earlier events are lost" notice to the event log if the engine's event buffer has overflowed.
+
+        An engine keeps only its last 256 events. If it sends that many past events on the first connection, it has
+        probably dropped older ones.
+        """
         if self._history is None or self._replayed is None:
             return
         since, opened = self._history
@@ -241,10 +266,12 @@ class EventListener:
             self._replayed = None
 
     def _mark_engine_start(self) -> None:
-        """Marks a gap if the engine was restarted during the period of the first replay: it has no events from before.
+        """Adds an "engine restarted" notice to the event log if the engine was restarted in the hour before dnet-tui
+        connected.
 
-        The API does not report that time, but an engine creates its ``bridge`` network anew when it starts. With
-        ``live-restore`` and running containers it does not, and the restart goes unmarked.
+        A restart discards the engine's earlier events. The API does not report the engine's start time, so the creation
+        time of the ``bridge`` network is used: the engine recreates that network whenever it starts. The exception is
+        an engine with ``live-restore`` and running containers, whose restart is not detected.
         """
         node_id, snapshot = self._status.node_id, self._store.snapshot
         if self._history is None or snapshot.networks is self._networks:
@@ -302,17 +329,23 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Returns whether no events were lost during a reconnect, when the engine repeated no node-local event.
+        """Returns whether it is safe to assume that no Docker events were missed during a reconnect.
 
-        A repeated swarm event alone proves nothing: an engine restart keeps swarm events but loses node-local ones.
+        After a reconnect, the engine resends its recent events. Normally, seeing a known node-local event again proves
+        that nothing was missed. This method handles the case in which only swarm events were seen again. Those also
+        survive an engine restart, so they count as proof only if the engine was not seen down and its buffer should
+        hold no known node-local event.
+
+        ``new`` is the number of resent events that had not been seen before.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)
 
     def _resolve_gap(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:
-        """Notes in the event log that events may have been lost while dnet-tui was disconnected.
+        """Finishes the check for Docker events that were missed while dnet-tui was disconnected.
 
-        ``continuous`` means that none were lost. ``before`` holds the events that the engine resent on reconnecting.
+        If ``continuous`` is true, none were missed. Otherwise, adds an "events may be missing" notice to the event log.
+        ``before`` holds the events that the engine resent on reconnecting; the oldest one marks the end of the gap.
         """
         since, self._possible_gap_since = self._possible_gap_since, None
         was_down, self._was_down = self._was_down, False
@@ -320,6 +353,6 @@ class EventListener:
             return
         end = min((e.time for e in before), default=self._status.engine_time())
         end = max(end, since)
-        why = "the engine was down or restarted" if was_down else "the engine no longer has them, or was restarted"
+        why = "the engine was down or restarted" if was_down else "the engine has dropped them or was restarted"
         text = f"{duration(end - since)} of events may be missing: {why}"
         self._store.apply([Gap(since, end, self._status.node_id, text)])

@@ -14,18 +14,19 @@ from backends.api import Filters
 from backends.model import Kind
 from backends.state.fold.inputs import Scope
 
-#: Minimum seconds between two requests of a kind, for whatever reason.
+#: Minimum seconds between any two requests for the same kind of object.
 GAP = 1.0
-#: Minimum gap while more than ``BACKLOG`` objects wait to be queried: to filter, an engine scans all its objects.
+#: Replaces ``GAP`` while more than ``BACKLOG`` objects are waiting to be refetched. Even a filtered request makes the
+#: engine scan all its objects.
 BACKLOG_GAP, BACKLOG = 2.0, 50
-#: With more than this many events between two requests, the next request waits this many seconds.
+#: After more than ``LARGE_BACKLOG`` events between two requests, the next request waits ``LONG_GAP`` seconds.
 LARGE_BACKLOG, LONG_GAP = 150, 4.0
-#: Known, off-screen objects per request during a sustained event flood. The others wait until it subsides, or for the
-#: next full listing.
+#: During a sustained flood of events, each request refetches at most this many objects that are neither new nor on
+#: screen. The rest wait until the flood subsides, or until the full list is next fetched.
 MAX_IDS_IN_FLOOD = 10
 #: Minimum gap as a multiple of the last response time, which leaves room for other traffic on a slow connection.
 GAP_FACTOR = 3.0
-#: Seconds between the first event that makes something dirty and the request, so that one request serves many.
+#: Seconds to wait after an event before refetching its object, so that one request can cover many events.
 DEBOUNCE = 0.15
 #: Maximum IDs per filtered request, about 70 kB of headers; an engine accepts 1 MB (Go's
 #: ``http.DefaultMaxHeaderBytes``).
@@ -53,7 +54,7 @@ class PollRate(NamedTuple):
         return min(self.longest, max(self.shortest, size / self.rate))
 
 
-#: Kinds that report changes as events are listed in full only to repair missed changes.
+#: Poll rates for the objects whose changes Docker reports as events. They are polled only to catch missed changes.
 REPAIR = {
     Kind.NODE: PollRate(5_000, 30.0, 120.0),
     Kind.CONTAINER: PollRate(20_000, 30.0, 300.0),
@@ -67,24 +68,24 @@ REPAIR = {
 }
 #: Replaces ``REPAIR`` while no events arrive.
 WITHOUT_EVENTS = PollRate(20_000, 5.0, 300.0)
-#: No event reports a replica that died on another node: counts are polled, as fast as their size allows.
+#: Poll rate for the services' replica counts. It is high, because no event reports a replica dying on another node.
 COUNTS = PollRate(40_000, 1.0, 120.0)
 #: Replaces ``COUNTS`` while no service list is on screen, or while polled tasks already provide the counts.
 COUNTS_BACKGROUND = PollRate(20_000, 15.0, 120.0)
-#: All tasks, requested only by a view of tasks.
+#: Poll rate for the list of all tasks, which is fetched only while the screen needs it.
 TASKS = PollRate(80_000, 2.0, 300.0)
-#: Tasks of services that an event just reported.
+#: Poll rate for the tasks of services that have just changed.
 TASKS_HOT = PollRate(40_000, 1.0, 10.0)
-#: Tasks of services on screen.
+#: Poll rate for the tasks of services on screen.
 TASKS_VISIBLE = PollRate(40_000, 1.0, 30.0)
-#: Tasks of other services that are short of replicas.
+#: Poll rate for the tasks of other services that are missing replicas.
 TASKS_SHORT = PollRate(15_000, 3.0, 30.0)
 #: Seconds between queries while this engine is not a manager, or the swarm has no leader: either can change at any
 #: time.
 ROLE_INTERVAL = 10.0
 PROBE_FIRST, PROBE_LAST = 5.0, 15.0
 
-#: Seconds that each followed engine adds to the interval between repair listings or pings, so that 300 nodes together
+#: Seconds that each monitored engine adds to the interval between background polls or pings, so that 300 nodes together
 #: get at most about three queries per second.
 SECONDS_PER_ENGINE = 1.0
 
@@ -144,20 +145,25 @@ class PollState:
 
     sent_at: float = NEVER
     full_at: float = NEVER
-    """Request time of the last successful full listing."""
+    """Time at which the last successful request for the full, unfiltered list was sent."""
     needs_full: bool = False
-    """True if a full listing is due immediately."""
+    """True if the full, unfiltered list of objects must be fetched as soon as possible."""
     needs_full_since: float = NEVER
     needs_full_newest: float = NEVER
-    """Time of the latest change that required a full listing. An in-flight response may not include that change."""
+    """Time of the latest change that requires fetching the full list again. A request that is already in flight may
+    miss that change.
+    """
     dirty: dict[str, float] = field(default_factory=dict)
     """IDs of the objects to refetch, each with the time of the first event that reported a change."""
     newest: dict[str, float] = field(default_factory=dict)
-    """Time of the latest event for each ``dirty`` ID. An in-flight response may not include that event's change."""
+    """For each object waiting to be refetched, the time of its latest event. A request that is already in flight may
+    miss that change.
+    """
     maybe_urgent: set[str] = field(default_factory=set)
-    """The IDs in ``dirty`` whose objects may be new or on screen.
+    """IDs of the changed objects that may have to be refetched first, because they may be new or on screen.
 
-    They are tracked separately because ``dirty`` can hold thousands of IDs during a flood of events.
+    This is a subset of ``dirty``. It is kept separately because ``dirty`` can hold thousands of IDs during a flood of
+    events.
     """
     event_count: int = 0
     previous_event_count: int = 0

@@ -40,7 +40,7 @@ from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS, Dirty, Scope
 
 #: A query counts as due this many seconds early: a shorter wait would be rounded away.
 _SLACK = 0.001
-#: Kinds loaded on every screen of a manager, because the problem counts are always shown.
+#: Kinds of objects that are always fetched from a manager, because every screen shows the number of problems.
 BASE = frozenset({Kind.NODE, Kind.SERVICE, Kind.SWARM, Kind.ENGINE})
 #: Kinds that only a manager with quorum can list.
 _MANAGED = SWARM_KINDS | {Kind.SWARM}
@@ -57,7 +57,7 @@ class QuerySchedule:
         self.manager = False
         self.swarm_unavailable = False
         self.no_events = False
-        """True while no events arrive, so that changes must be found by polling."""
+        """True while the engine's event stream cannot be opened, so that changes must be detected by polling."""
         self.slow_until = NEVER
         """Time until which the connection to the engine is treated as slow.
 
@@ -90,7 +90,7 @@ class QuerySchedule:
                 if change.id in self.interest.networks:
                     self._endpoints.mark_dirty(change.id, now)
                 else:
-                    self._inspected.pop(change.id, None)  # it is read when it is on screen again
+                    self._inspected.pop(change.id, None)  # inspect the network again when it is next on screen
             elif change.kind in self._kinds:
                 kind = self._kinds[change.kind]
                 if change.scope == "whole":
@@ -98,7 +98,7 @@ class QuerySchedule:
                 else:
                     kind.mark_dirty(change.id, now)
                     if len(kind.dirty) > MAX_IDS and not self._is_needed(change.kind):
-                        # Nothing may query these IDs for days, so do not accumulate them.
+                        # These objects may not be needed for days, so do not let their IDs pile up.
                         kind.clean()
                         kind.request_full(now)
 
@@ -110,7 +110,7 @@ class QuerySchedule:
         elif change.scope == "node":
             affected = {t.service_id for t in snapshot.tasks.values() if t.node_id == change.id and t.service_id}
             self.tasks.mark_dirty(affected, now)
-            # The counts show which services are affected where tasks are not listed.
+            # For services whose tasks are not loaded, the replica counts show whether they are affected.
             self._kinds[Kind.SERVICE].request_full(now)
 
     def refresh(self, now: float) -> None:
@@ -258,7 +258,7 @@ class QuerySchedule:
 
     def _interval(self, name: Kind, kind: PollState, snapshot: Snapshot) -> float:
         if not self.primary:
-            # The managers report its swarm state, and its events report local changes.
+            # Other nodes are polled rarely: the manager reports their swarm state, and events report local changes.
             return max(
                 self.background_interval, (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
             )
@@ -314,8 +314,8 @@ class QuerySchedule:
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.busy, kind.sent_at = True, now
         kind.previous_event_count, kind.event_count = kind.event_count, 0
-        # The response may not reflect a very recent event: the engine reports a change at about the same time as it
-        # records it.
+        # The response may not reflect a very recent event, since an engine can emit an event slightly before the change
+        # is visible in its API.
         settled = now - DEBOUNCE / 5
         if query.network:
             fresh = now - REPAIR[Kind.NETWORK].shortest

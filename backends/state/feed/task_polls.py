@@ -11,11 +11,11 @@ from backends.state.grouping import Grouping
 
 #: Maximum services per request.
 MAX_SERVICES = 50
-#: Maximum services that are polled frequently; others are read once.
+#: Maximum number of changed services whose tasks are polled frequently. Any others are polled once per change.
 MAX_HOT = 100
-#: Up to this many changed services are read at once; more are rate-limited.
+#: If up to this many services have changed, their tasks are polled immediately. With more, polls are rate-limited.
 MANY_SERVICES = 10
-#: Seconds for which a service's tasks are followed closely after a change.
+#: Seconds for which a service's tasks are polled frequently after a change.
 ROLLOUT = 15.0
 #: Polls that are due within this many seconds are combined.
 _COALESCE_WINDOW = 0.4
@@ -30,7 +30,7 @@ class TaskPolls:
         self._dirty: dict[str, float] = {}
         """Time at which to poll each service that an event reported as changed."""
         self._newest: dict[str, float] = {}
-        """Time of the newest event for each service in ``_dirty``."""
+        """For each service whose tasks are waiting to be polled, the time of its latest event."""
         self._backlog_sent_at = float("-inf")
         self._unchanged: dict[str, int] = {}
         self._size = 0.0
@@ -81,8 +81,8 @@ class TaskPolls:
                 # Services that stay short of replicas without changing are polled less and less often.
                 backoff = 1 + self._unchanged.get(id, 0) // 4
                 when[id] = read.get(id, NEVER) + min(rate.longest, pace * backoff)
-        # A few changed services are read at once; many that change all the time, at the pace of a rollout, and
-        # those short of replicas first.
+        # If only a few services have changed, poll them immediately. Otherwise poll them in batches at the
+        # ``TASKS_HOT`` rate, starting with those that are missing replicas.
         if self.backlogged:
             batch_size = MANY_SERVICES if in_turns else min(MAX_SERVICES, len(self._dirty))
             hold = self._backlog_sent_at + self.pace(batch_size, TASKS_HOT)
@@ -96,7 +96,7 @@ class TaskPolls:
             when.update({id: self._dirty[id] for id in on_screen & self._dirty.keys()})
         else:
             when.update(self._dirty)
-        # A removed service would fail the request for all others; a new one is listed in a moment.
+        # Skip unknown services. A removed one would make the whole request fail, and a new one will be known shortly.
         when = {id: at for id, at in when.items() if id in services}
         if not when:
             return None, ()
@@ -164,5 +164,5 @@ def _is_short_of_replicas(service: Service) -> bool:
     return service.has_counts and (service.completed if service.is_job else service.running) < desired
 
 
-#: The builtin ``id`` gives an arbitrary order.
+#: The services that are missing replicas. Their order does not matter, so the builtin ``id`` is the sort key.
 _SHORT: Grouping[Service] = Grouping("services", lambda one: ("",) if _is_short_of_replicas(one) else (), id)

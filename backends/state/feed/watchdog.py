@@ -20,7 +20,7 @@ BUSY_BEFORE_PING = 4.0
 FIRST_PING_TIMEOUT, PING_TIMEOUT = 2.0, 5.0
 NOT_RESPONDING = "The engine is not responding."
 SLOW = "The connection to the engine is slow."
-#: Bytes on a shared connection within a few seconds that indicate a response in transit; keepalives alone are fewer.
+#: Receiving this many bytes over SSH during a ping means that a response is in transit. Keepalives alone are smaller.
 _MIN_PROGRESS_BYTES = 1000
 
 
@@ -30,7 +30,7 @@ class _Received(NamedTuple):
     read: int
     """Bytes received in complete responses and on streams."""
     parts: int
-    """Number of times that part of a response was received."""
+    """Number of chunks of response data received, including chunks of responses that are still incomplete."""
     shared_bytes: int
     """Bytes received over the underlying SSH connection, including those not consumed yet."""
 
@@ -56,9 +56,7 @@ class EngineWatchdog:
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
         self._on_change = on_change
         self.problem = ""
-        """Message if the engine is unresponsive but not yet considered lost, or if the connection is slow; else
-        empty.
-        """
+        """A status message if the engine has missed a ping or the connection is slow; otherwise empty."""
 
     def _received(self) -> _Received:
         budget, shared = self._engine.request_stats, self._engine.shared

@@ -37,7 +37,7 @@ from backends.state.grouping import Grouping, replaced
 K = TypeVar("K")
 V = TypeVar("V")
 
-#: Field of a snapshot that holds each kind.
+#: The ``Snapshot`` attribute that holds the objects of each kind.
 FIELDS = {
     Kind.NODE: "nodes",
     Kind.SERVICE: "services",
@@ -50,11 +50,12 @@ FIELDS = {
     Kind.SECRET: "secrets",
 }
 _STACKED = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET)
-#: Seconds after which a removed object is forgotten entirely: no request is in flight for that long.
+#: Seconds for which a removal is remembered, so that a slow response cannot add the object back. No request takes
+#: longer than this.
 TOMBSTONE_TTL = 600.0
-#: ``Snapshot.as_of`` is swept for such objects each time it has grown by this many entries.
+#: Expired removals are deleted from ``Snapshot.as_of`` each time it has grown by this many entries.
 _SWEEP = 1024
-#: The builtin ``id`` gives an arbitrary order.
+#: Indexes of node-local objects by node. Their order does not matter, so the builtin ``id`` is the sort key.
 _BY_NODE: dict[Kind, Grouping[Any]] = {
     kind: Grouping(FIELDS[kind], lambda one: (one.node_id,), id) for kind in LOCAL_KINDS
 }
@@ -94,9 +95,11 @@ class SnapshotDraft:
         self._values: dict[str, Any] = {}
         self._fields = _Fields(base)
         self.field = self._fields.__getitem__
-        """Returns a snapshot field by name, including pending changes."""
+        """A function that returns a ``Snapshot`` attribute by name, such as ``services``, with this draft's changes
+        applied.
+        """
         self._written: dict[Kind, set[str]] = defaultdict(set)
-        """IDs of the objects that were stored or removed."""
+        """IDs of the objects that this draft has added, replaced or removed, by kind."""
         self._keys: set[Key] = set()
         self._kinds: set[Kind] = set()
         self.links_changed = False
@@ -137,9 +140,10 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns when one object's data was last known to be current, so that older API responses can be ignored.
+        """Returns the time of the latest event or response about one specific object; ``None`` if there was none.
 
-        Fetching a whole list does not count; see ``listed``.
+        API responses older than this time must not overwrite the object. A response that lists all objects of a kind
+        does not update this time; use ``listed`` for that.
         """
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
@@ -169,7 +173,9 @@ class SnapshotDraft:
             self._values[name] = self._fields[name] = value
 
     def put(self, kind: Kind, id: str, value: Value, *, quiet: bool = False) -> None:
-        """Adds or replaces an object. With ``quiet``, it is not reported as changed."""
+        """Adds or replaces an object, such as a container. If ``quiet`` is true, subscribers are not notified of the
+        change.
+        """
         old = self.get(kind, id)
         if old is value:
             return
@@ -202,7 +208,10 @@ class SnapshotDraft:
                 self._restack = True
 
     def own_config_changed(self, config: Config) -> None:
-        """Reports the stack of a revision or lock as changed."""
+        """Marks a stack as changed because one of dnet-tui's own Docker configs for it has changed.
+
+        dnet-tui uses such configs to store a stack's deploy history (revisions) and to lock the stack during a deploy.
+        """
         self.changed(Key(Kind.STACK, config.stack or config.labels.get(LOCK_LABEL, "")))
         self._restack |= bool(config.stack)
 
@@ -216,7 +225,7 @@ class SnapshotDraft:
         if previous is None or previous < at:
             as_of = self.map("as_of")
             as_of[key] = at
-            # A full listing also clears these, but kinds that are not on screen are not listed.
+            # Fetching a full list also deletes old entries, but only the kinds of objects on screen are fetched.
             if previous is None and len(as_of) % _SWEEP == 0:
                 for old in [
                     k for k, reported in as_of.items() if reported < at - TOMBSTONE_TTL and self.get(*k) is None
@@ -253,7 +262,7 @@ class SnapshotDraft:
             if ids:
                 replaced(self.base, getattr(self.base, FIELDS[kind]), fields[FIELDS[kind]], ids)
         if self.base is EMPTY:
-            fields["caches"] = Caches()  # a new cluster: ``EMPTY`` belongs to none, and is never freed
+            fields["caches"] = Caches()  # do not use the caches of ``EMPTY``, which is global and never freed
         return replace(self.base, **fields)
 
     def changes(self) -> Changes:
@@ -275,7 +284,10 @@ class SnapshotDraft:
 
 
 def stacks_of(objects: Callable[[str], Mapping[str, Any]]) -> dict[str, Stack]:
-    """Derives the stacks from the objects' labels. ``objects`` returns a snapshot's field, such as ``services``."""
+    """Returns the stacks by name, by grouping services, networks, configs and secrets by their stack label.
+
+    ``objects`` is a function that returns the objects of one type by ID, such as ``objects("services")``.
+    """
     members: dict[str, dict[str, list[Any]]] = defaultdict(lambda: defaultdict(list))
     for field in (*map(FIELDS.__getitem__, _STACKED), "own_configs"):
         for item in objects(field).values():
@@ -285,7 +297,7 @@ def stacks_of(objects: Callable[[str], Mapping[str, Any]]) -> dict[str, Stack]:
 
 
 def _stack(name: str, parts: Mapping[str, Sequence[Any]]) -> Stack:
-    """Builds a stack from its objects, given by field name, such as ``services``."""
+    """Builds a ``Stack``. ``parts`` holds its objects by type, such as ``{"services": [...], "networks": [...]}``."""
     ids = {field: tuple(sorted(item.id for item in items)) for field, items in parts.items()}
     created = min((one.created for one in parts.get("services", ()) if one.created is not None), default=None)
     return Stack(name=name, created=created, **ids)

@@ -30,7 +30,7 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
         if event.source is not engine:
             add(event)
             continue
-        # Checked here first, because a flood consists of the events of ordinary containers.
+        # Fast path: in a flood of events, nearly all are about the user's containers rather than dnet-tui's own.
         ordinary = event.type == "container" and HELPER not in event.attributes
         if not ordinary and is_relay_noise(draft, event):
             continue
@@ -38,7 +38,7 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
         described = describe(event, draft, ahead)
         if (entry := described if ordinary else as_logged(draft, described)) is not None:
             add(entry)
-        # Most events are those of health checks, which change nothing.
+        # Most events are the ``exec_*`` events of health checks, which change no state.
         if not event.action.startswith("exec_") and (fold := _FOLD.get(event.type)) is not None:
             fold(draft, event)
     if before is not None:
@@ -165,7 +165,8 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
     action = base_action(event)
     if action == "destroy" and _left_node(draft, event):
         if not _is_outdated(draft, event, Key(Kind.NETWORK, event.id)):
-            # A manager lists a removed network for as long as its own part exists, which may have brought it back.
+            # A manager keeps listing a removed network until its local copy is destroyed. Such a list may have added
+            # the network back to the snapshot, so check whether it still exists.
             draft.dirty.add(Dirty(Kind.NETWORK, "id", event.id, event.node_id))
         return
     if action in ("destroy", "remove"):
@@ -185,7 +186,7 @@ def _left_node(draft: SnapshotDraft, event: Event) -> bool:
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
     if network is None or not network.is_swarm or event.scope != "local":
         return False
-    # At the start, past events may arrive between the listings of networks and of nodes.
+    # At startup, past events may arrive after the networks were fetched, but before the nodes were.
     return sees_swarm or _is_outdated(draft, event, network.key)
 
 
@@ -199,7 +200,7 @@ def _attachment(draft: SnapshotDraft, event: Event, joined: bool) -> None:
         return
     container = draft.containers.get(id)
     if joined:
-        # The event has neither address nor MAC: they are requested.
+        # The event contains neither the IP address nor the MAC address, so they must be fetched.
         if container is not None or draft.reported_at(key) is None:
             draft.dirty.add(Dirty(Kind.CONTAINER, "id", id, event.node_id))
         if network is not None and network.inspected:
@@ -244,8 +245,9 @@ def _image(draft: SnapshotDraft, event: Event) -> None:
         draft.dirty.add(Dirty(Kind.IMAGE, "whole", "", event.node_id))
 
 
-# -- swarm objects - ------------------------------------------------------------------------------------
-# Their times are by the leader's clock, so they are never compared with ours: a duplicate event only repeats a query.
+# -- swarm objects --------------------------------------------------------------------------------------
+# These events are timestamped by the leader's clock, so they are never checked for being outdated. At worst, a
+# duplicate event causes an extra query.
 
 
 def _service(draft: SnapshotDraft, event: Event) -> None:

@@ -45,9 +45,13 @@ class FoldResult(Struct, frozen=True):
     """The new snapshot; the same object as before if nothing changed."""
     changes: Changes
     events: tuple[Event, ...]
-    """Entries for the event log, in input order: engine events with their descriptions, derived events and markers."""
+    """New entries for the event log, in input order.
+
+    They include Docker's events, the task events that dnet-tui derives by polling, and notices such as "events may be
+    missing".
+    """
     dirty: frozenset[Dirty]
-    """Objects that must be requested again."""
+    """Objects that must be fetched again from the engine, because they changed but their new state is unknown."""
 
 
 def fold(snapshot: Snapshot, inputs: Sequence[Input]) -> FoldResult:
@@ -118,7 +122,7 @@ def _engine(draft: SnapshotDraft, received: EngineInfoReceived) -> None:
             draft.links_changed = True
         return
     known = draft.field("engine")
-    # The clock always differs, and is not worth a new snapshot.
+    # The engine's system time differs in every response, which alone does not justify a new snapshot.
     if known is not None and _same_except_clock(known, info):
         return
     draft.set("engine", info)
@@ -191,7 +195,7 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
 
 
 def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
-    """Handles an engine's clock being set back, so that no "last fetched" time lies in the future."""
+    """Corrects the stored "last fetched" times after an engine's clock was set back, so none is in the future."""
     names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
         late = [key for key, at in draft.field(name).items() if at > change.at]
@@ -223,11 +227,11 @@ def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
     if is_relay(network.name, network.labels) or (old is None and is_leftover(draft, network)):
         return
     if old is not None and network.is_swarm:
-        # Each node reports its own endpoints only; those of others stay.
+        # A node reports only its own endpoints, so keep those of the other nodes.
         others = tuple(e for e in old.endpoints if e.node_id != inspection.node_id)
         network = replace(network, endpoints=others + network.endpoints)
         if network.config_from and old.subnets and (not network.subnets or others):
-            # Each node has its own subnet, or none while it runs no task: do not alternate between them.
+            # With ``--config-from``, each node reports its own subnet, or none if it has no task. Keep the first one.
             network = replace(network, ipam=old.ipam)
     if network != old:
         draft.put(Kind.NETWORK, network.id, network)

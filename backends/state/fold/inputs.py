@@ -47,17 +47,18 @@ class Listing(Struct, frozen=True):
     kind: Kind
     items: Sequence[Value]
     at: float
-    """Request time by the engine's clock: the response includes all earlier changes."""
+    """Time at which the request was sent, by the engine's clock. The response reflects all changes before this time."""
     node_id: str = ""
-    """Node whose engine responded."""
+    """ID of the node whose engine sent the response."""
     scope: Scope | None = None
     """Filter of the request; ``None`` if all objects were requested."""
     authority: bool = True
-    """True if the engine is authoritative for the whole swarm: a manager with quorum."""
+    """True if the response came from a manager with quorum, so that its list of swarm objects can be trusted."""
     start: int = 0
     stop: int | None = None
-    """End index of the slice to apply, when a full listing is applied in slices. ``None`` marks the last slice, which
-    also removes the objects that are missing from the listing.
+    """A long response is applied to the snapshot in batches; the current batch is ``items[start:stop]``.
+
+    ``stop`` is ``None`` for the last batch, which also removes the objects that are missing from the response.
     """
 
     @property
@@ -71,7 +72,9 @@ class EngineEvents:
 
     events: Sequence[Event]
     replay: bool = False
-    """True for past events that the engine replays on connecting; the lists fetched afterwards are newer."""
+    """True for the past events that the engine sends when dnet-tui connects. They trigger no refetch, because all
+    objects are fetched after connecting anyway.
+    """
 
 
 class EngineInfoReceived(Struct, frozen=True):
@@ -86,7 +89,7 @@ class EngineInfoReceived(Struct, frozen=True):
 
 
 class SwarmReceived(Struct, frozen=True):
-    """A response with the swarm's settings."""
+    """An engine's response to ``GET /swarm``, which contains the swarm's settings."""
 
     swarm: Swarm
     at: float
@@ -98,7 +101,7 @@ class NetworkInspected(Struct, frozen=True):
     network: Network
     at: float
     node_id: str = ""
-    """Node whose engine responded; it knows only its own endpoints."""
+    """ID of the node whose engine responded. The response contains only the endpoints on that node."""
 
 
 class LinkChanged(Struct, frozen=True):
@@ -154,15 +157,18 @@ class StreamMark(Struct, frozen=True):
 
 
 class Gap(Struct, frozen=True):
-    """Time span in which events of an engine may be missing."""
+    """A period in which dnet-tui may have missed some of an engine's Docker events."""
 
     start: float
     end: float
     node_id: str = ""
     text: str = ""
     action: str = "gap"
-    """``overflow`` or ``restarted`` if the gap precedes dnet-tui's first connection: the engine's buffer was full, or
-    the engine was restarted at ``end``.
+    """Why the events are missing.
+
+    ``gap``: dnet-tui was disconnected. The other two values apply to the time before dnet-tui first connected.
+    ``overflow``: the engine had already dropped the events from its buffer. ``restarted``: the engine was restarted at
+    ``end``.
     """
 
 

@@ -20,7 +20,7 @@ from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
 from backends.state.fold.relays import set_relays_aside
 from backends.state.wording import exit_text, short_image
 
-#: Seconds for which removals are remembered after a listing, for in-flight listings of other nodes.
+#: Seconds for which a removal is still remembered after a full list, since older responses from other nodes may follow.
 _REMOVAL_TTL = 60.0
 #: Every listed value has an ID, although ``Value`` does not declare one.
 _id: Callable[[Value], str] = attrgetter("id")
@@ -67,7 +67,7 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
     present = set(map(_id, listing.items))
     candidates: Iterable[str] = known
     if kind in LOCAL_KINDS and len(known) > 2 * len(present) and not (kind is Kind.NETWORK and listing.authority):
-        candidates = draft.candidate_ids_on(kind, listing.node_id)  # each of hundreds of nodes lists its own
+        candidates = draft.candidate_ids_on(kind, listing.node_id)  # avoids scanning the objects of all other nodes
     for id in list(filterfalse(present.__contains__, candidates)):
         if _is_authoritative(draft, listing, draft.get(kind, id)) and not _reported_after(draft, Key(kind, id), at):
             draft.drop(kind, id)
@@ -119,7 +119,7 @@ def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | Non
 def is_leftover(draft: SnapshotDraft, network: Network) -> bool:
     """Returns whether ``network`` was deleted from the swarm, although a node still lists it.
 
-    Call this only after checking that ``draft`` does not contain the network.
+    Call this only for a network that is missing from ``draft``, the snapshot being built.
     """
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
     return network.is_swarm and sees_swarm and draft.reported_at(network.key) is not None
@@ -155,7 +155,8 @@ def _apply_item(draft: SnapshotDraft, listing: Listing, item: Value) -> None:
 
 def _container(draft: SnapshotDraft, old: Container, new: Container, listing: Listing, later: bool) -> None:
     if later:
-        # Events have since reported its state; the other fields are applied, but may be outdated.
+        # Newer events have reported the container's state, so keep that. The other fields come from the response, and
+        # may be outdated.
         new = replace(
             new,
             name=old.name,
@@ -214,7 +215,7 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
         return
     requested = listing.scope.services if listing.scope is not None else None
     items = cast(Iterable[Task], listing.items)
-    # An older full listing must not overwrite a newer one of a single service.
+    # An older list of all tasks must not overwrite a newer list of one service's tasks.
     tasks = [
         t for t in items if (requested is None or t.service_id in requested) and before.get(t.service_id, 0.0) <= at
     ]
@@ -251,7 +252,7 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
             del draft.map("tasks_of")[name]
 
 
-#: States that produce an event, with their severity. Those from assigned to starting do not.
+#: Task states that produce an event, with the event's severity. The states from ``assigned`` to ``starting`` do not.
 _EVENT_SEVERITY = {
     "running": "ok",
     "complete": "",
@@ -324,7 +325,9 @@ def _text(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
 
 
 def _describe_node(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
-    """Returns ``on NODE`` for a task, or ``moved from OLD to NODE`` if its predecessor ran on another node."""
+    """Returns where a task runs, as display text: ``on NODE``, or ``moved from OLD to NODE`` if the task that it
+    replaced ran on another node.
+    """
     earlier = [t for t in slot if t.id != task.id and (t.created or 0.0) < (task.created or 0.0)]
     before = max(earlier, key=lambda t: t.created or 0.0, default=None) if task.slot else None
     if before is not None and before.node_id and before.node_id != task.node_id:

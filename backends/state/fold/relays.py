@@ -1,4 +1,9 @@
-"""Keeps the objects of relay services, and the revisions and locks of stacks, apart from the user's objects."""
+"""Keeps the Docker objects that dnet-tui creates for itself separate from the user's objects.
+
+There are two groups. One is the relay service, a temporary swarm service through which dnet-tui reaches nodes without
+SSH, with its networks, configs and containers. The other is the Docker configs in which dnet-tui stores each stack's
+deploy history (revisions) and deploy lock.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +21,16 @@ from backends.state.fold.inputs import Listing
 _KINDS = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG)
 #: Maximum size of ``Snapshot.relays_seen``.
 _MAX_SEEN = 2000
-#: Field of a snapshot that holds these objects of each kind. The configs of links are not kept.
+#: The ``Snapshot`` attribute that holds dnet-tui's own objects of each kind. The relay service's configs are not kept.
 _FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks", Kind.CONFIG: "own_configs"}
 
 
 def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
-    """Stores dnet-tui's own objects that ``listing`` has, and returns the listing without them."""
+    """Returns a list response without the services, networks and configs that dnet-tui created for its own use.
+
+    Those objects are stored separately in ``draft``, the snapshot being built, so that they do not appear in the user's
+    lists.
+    """
     kind = listing.kind
     if kind not in _KINDS:
         return listing
@@ -64,7 +73,10 @@ def _relay(service: Service) -> RelayService:
 
 
 def put_relay(draft: SnapshotDraft, key: Key, value: RelayService | Network | Config | None) -> bool:
-    """Stores one of dnet-tui's objects, or removes it if ``value`` is ``None``. Returns whether anything changed."""
+    """Stores a service, network or config that dnet-tui created for its own use, separately from the user's objects.
+
+    If ``value`` is ``None``, removes the object instead. Returns whether anything changed.
+    """
     field = _FIELDS.get(key.kind)
     if field is None or (old := draft.field(field).get(key.id)) == value:
         return False
@@ -93,14 +105,17 @@ def forget_relays(draft: SnapshotDraft) -> None:
 
 
 def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether ``event`` is about a link's container or image, or a node's part of its overlay.
+    """Returns whether a Docker event is a side effect of dnet-tui's own access to a node, and should be ignored.
 
-    Such events are neither logged nor applied. Remembers the IDs by which later ones are recognized.
+    This covers the containers, images and overlay network of the relay service (the temporary swarm service that
+    reaches nodes without SSH), and execs in dnet-tui's helper containers.
+
+    Also records the IDs of those containers and images in ``draft``, because some later events contain only the ID.
     """
     attributes, ids = event.attributes, draft.field("relay_ids")
     if event.type == "container":
         if HELPER in attributes and event.action.startswith("exec_"):
-            return True  # each command over a link is an exec in an ordinary helper container
+            return True  # every command sent through the relay service runs as an exec in a helper container
         ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith(NAME_PREFIX))
     elif event.type == "image":
         ours = HELPER in attributes or event.id in ids
@@ -113,7 +128,12 @@ def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
 
 
 def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
-    """Returns the entry of the event log for a described event; ``None`` if it is a detail of dnet-tui's work."""
+    """Returns a Docker event as it should appear in the event log, or ``None`` to hide it.
+
+    Events about the user's objects are returned unchanged. Events about objects that dnet-tui creates for its own use
+    are reworded or hidden. For example, creating the config that records a stack deploy is logged as ``revision 4
+    recorded``.
+    """
     if event.type == "config" and (own := parse_own_name(event.name)) and draft.get(Kind.CONFIG, event.id) is None:
         stack, number = own
         if not number or event.action != "create":
@@ -124,10 +144,15 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
     if event.type != "service":
         return None
     if event.action in ("create", "remove"):
-        return replace(event, text="a service of a relay service")  # ``describe.relay_text`` says more, once it can
+        return replace(event, text="dnet-tui's relay service")  # ``describe.relay_text`` adds details later
     return event if event.text else None
 
 
 def _has_relay_name(draft: SnapshotDraft, event: Event) -> bool:
-    """Checks the name, since these events have no labels. An object that is listed as the user's is not a link's."""
+    """Returns whether an event is about a service, network or config named ``dnet-tui-relay-*`` that dnet-tui created
+    for itself.
+
+    The name is checked because these events carry no labels. An object that is already known as one of the user's
+    objects does not count.
+    """
     return event.name.startswith(NAME_PREFIX) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None
