@@ -133,9 +133,9 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
     the rollback from those created by the failed update.
     """
     tasks = listed_tasks(service, snapshot)
-    parts = sides(service, tasks or (), rolled_at)
+    classifier = sides(service, tasks or (), rolled_at)
     update = service.update
-    convergence = _evaluate(service, tasks or (), parts, snapshot)
+    convergence = _evaluate(service, tasks or (), classifier, snapshot)
     phase = _phase(service, convergence)
     if phase is Phase.DONE and tasks is not None:
         health = service_health(service, tasks, snapshot.nodes, now)
@@ -144,34 +144,34 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
             phase, convergence = Phase.FAILED, replace(convergence, message=f"{service.name}: {health.reason}.")
     config = policy(service, rollback=phase.is_rollback)
     slots = _slots(tasks, snapshot, convergence.desired, now) if tasks is not None else ()
-    replicas = _replicas(slots, parts, phase, config, now)
+    replicas = _replicas(slots, classifier, phase, config, now)
     done = sum(1 for replica in replicas if replica.step in (ReplicaStep.DONE, ReplicaStep.MONITORING))
     action = "pause" if phase.is_rollback and config.failure_action == "rollback" else config.failure_action
     return Rollout(
         service=service,
         phase=phase,
         convergence=convergence,
-        sides=parts,
+        sides=classifier,
         started=update.started if update is not None else service.updated,
         ended=update.completed if update is not None and not phase.in_progress else None,
         replicas=replicas,
         tasks_listed=tasks is not None,
         done=done if tasks is not None else convergence.running,
         desired=convergence.desired,
-        failures=_failures(replicas, parts),
+        failures=_failures(replicas, classifier),
         allowed=None if action == "continue" else int(config.max_failure_ratio * len(replicas) + 1e-6),
         action=action,
     )
 
 
-def _evaluate(service: Service, tasks: Sequence[Task], parts: TaskClassifier, snapshot: Snapshot) -> Convergence:
+def _evaluate(service: Service, tasks: Sequence[Task], classifier: TaskClassifier, snapshot: Snapshot) -> Convergence:
     """Returns the progress of a service's rolling update.
 
     It does not check that new tasks stay running, because one snapshot cannot show that.
     """
-    old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
+    old = frozenset(task.id for task in tasks if (task.created or 0.0) < classifier.started)
     started = None if service.update is None else 0.0
-    rolling_back = service.update is not None and service.update.state.startswith("rollback") and parts.manual
+    rolling_back = service.update is not None and service.update.state.startswith("rollback") and classifier.manual
     watch = Watch(service.id, service.update is not None, old, started, rolling_back, version=-1)
     return evaluate_convergence(watch, snapshot, elapsed=1e9, steady=1e9)
 
@@ -218,9 +218,9 @@ def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) 
 
 
 def _replicas(
-    slots: Sequence[SlotHealth], parts: TaskClassifier, phase: Phase, config: RolloutConfig, now: float
+    slots: Sequence[SlotHealth], classifier: TaskClassifier, phase: Phase, config: RolloutConfig, now: float
 ) -> tuple[Replica, ...]:
-    replicas = [_replica(slot, parts, phase, config, now) for slot in slots]
+    replicas = [_replica(slot, classifier, phase, config, now) for slot in slots]
     waiting = sum(1 for replica in replicas if replica.step is ReplicaStep.WAITING)
     # Swarm updates replicas in no fixed order, so the next ones are known only when a single batch is left.
     if phase.in_progress and 0 < waiting <= (config.parallelism or waiting):
@@ -231,37 +231,42 @@ def _replicas(
     return tuple(replicas)
 
 
-def _replica(slot: SlotHealth, parts: TaskClassifier, phase: Phase, config: RolloutConfig, now: float) -> Replica:
+def _replica(slot: SlotHealth, classifier: TaskClassifier, phase: Phase, config: RolloutConfig, now: float) -> Replica:
     current = slot.current
     all_tasks = [*slot.past, *((current,) if current is not None else ())]
     all_tasks.sort(key=lambda task: task.created or 0.0)
-    first = _first(all_tasks, parts)
+    first = _first(all_tasks, classifier)
     tried = tuple(
         t
         for t in all_tasks
-        if parts.is_new(t) and t.is_over and t is not current and (t.failed or t.error) and (t.created or 0.0) > first
+        if classifier.is_new(t)
+        and t.is_over
+        and t is not current
+        and (t.failed or t.error)
+        and (t.created or 0.0) > first
     )
-    step = _step(current, tried, parts, phase, config, now) if current is not None else ReplicaStep.WAITING
+    step = _step(current, tried, classifier, phase, config, now) if current is not None else ReplicaStep.WAITING
     return Replica(slot.slot, slot.node_id, step, current, tried, tuple(all_tasks))
 
 
-def _first(tasks: Sequence[Task], parts: TaskClassifier) -> float:
+def _first(tasks: Sequence[Task], classifier: TaskClassifier) -> float:
     """Returns a cutoff time: tasks created up to then do not count as failures of this rolling update.
 
     After a manual rollback from image v2 to v1, this hides failures from older attempts to deploy v2.
     """
-    if not (parts.manual and parts.images_differ):
+    if not (classifier.manual and classifier.images_differ):
         return 0.0
     return max(
-        (t.created or 0.0 for t in tasks if parts.is_current(t) and (t.created or 0.0) < parts.started), default=0.0
+        (t.created or 0.0 for t in tasks if classifier.is_current(t) and (t.created or 0.0) < classifier.started),
+        default=0.0,
     )
 
 
 def _step(
-    task: Task, tried: Sequence[Task], parts: TaskClassifier, phase: Phase, config: RolloutConfig, now: float
+    task: Task, tried: Sequence[Task], classifier: TaskClassifier, phase: Phase, config: RolloutConfig, now: float
 ) -> ReplicaStep:
     stopping = task.desired_state in ("shutdown", "remove") and not task.is_over
-    if not parts.is_current(task):
+    if not classifier.is_current(task):
         if stopping and (phase.in_progress or phase.is_rollback):
             return ReplicaStep.STOPPING
         if not phase.in_progress:
@@ -273,19 +278,19 @@ def _step(
         return ReplicaStep.FAILED
     if task.state == "running":
         young = task.since is not None and now - task.since < config.monitor
-        return ReplicaStep.MONITORING if young and phase.in_progress and parts.is_new(task) else ReplicaStep.DONE
+        return ReplicaStep.MONITORING if young and phase.in_progress and classifier.is_new(task) else ReplicaStep.DONE
     if task.state == "pending" and task.error:
         return ReplicaStep.PENDING
     return ReplicaStep.RETRYING if tried else ReplicaStep.STARTING
 
 
-def _failures(replicas: Sequence[Replica], parts: TaskClassifier) -> int:
+def _failures(replicas: Sequence[Replica], classifier: TaskClassifier) -> int:
     """Counts the replicas that failed to update, the way swarmkit's updater does.
 
     Only a replica's first new task counts. Any later task was started by the restart policy, not by the updater.
     """
     count = 0
     for replica in replicas:
-        first = next((task for task in replica.tasks if parts.counted(task)), None)
+        first = next((task for task in replica.tasks if classifier.counted(task)), None)
         count += first is not None and first.failed
     return count

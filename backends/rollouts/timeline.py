@@ -36,8 +36,8 @@ def intervals(replica: Replica, run: Rollout, now: float) -> tuple[Interval, ...
     The periods of an old task and its replacement can overlap. Clock skew can shorten a period: the swarm leader
     timestamps a task's creation, but the task's node timestamps its later states.
     """
-    found = (interval for task in replica.tasks for interval in _task_intervals(task, run, now))
-    return tuple(sorted(found, key=lambda interval: interval.start))
+    spans = (interval for task in replica.tasks for interval in _task_intervals(task, run, now))
+    return tuple(sorted(spans, key=lambda interval: interval.start))
 
 
 def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
@@ -52,8 +52,8 @@ def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
         return [Interval(kind, created, since)]
     if task.state == "running":
         is_new = created >= (run.started or 0.0)
-        waited = [Interval(IntervalKind.STARTING, created, since)] if is_new and since > created else []
-        return [*waited, Interval(kind, since, max(now, since))]
+        startup = [Interval(IntervalKind.STARTING, created, since)] if is_new and since > created else []
+        return [*startup, Interval(kind, since, max(now, since))]
     return [Interval(IntervalKind.STARTING, created, max(now, created))]
 
 

@@ -97,11 +97,13 @@ def address_use(
     virtual = sum(1 for s in services for vip in s.virtual_ips if vip.network_id == network.id)
     standalone = sum(1 for c in containers if not c.task_id and _has_address(c, network))
     if not network.is_swarm:
-        held = sum(1 for c in containers if c.task_id and _has_address(c, network))
-        return AddressUse(subnet, held + standalone, pool_size(network.ipam.configs), 0, held, 0, standalone)
+        task_count = sum(1 for c in containers if c.task_id and _has_address(c, network))
+        return AddressUse(
+            subnet, task_count + standalone, pool_size(network.ipam.configs), 0, task_count, 0, standalone
+        )
     if tasks is not None:
         live = [t for t in tasks if not t.is_over]
-        held = len(live)
+        task_count = len(live)
         # Swarm creates a task without a service for each standalone container on its networks. Do not count both.
         standalone_ids = {t.container_id for t in live if not t.service_id}
         standalone -= sum(
@@ -109,8 +111,8 @@ def address_use(
         )
         node_ids = {t.node_id for t in live if t.node_id}
     else:
-        held = sum(s.running for s in services)
-        node_ids = {n.id for n in list(nodes.values())[: min(held, len(nodes))] if n.state == "ready"}
+        task_count = sum(s.running for s in services)
+        node_ids = {n.id for n in list(nodes.values())[: min(task_count, len(nodes))] if n.state == "ready"}
     node_ids |= {c.node_id for c in containers if c.state == "running" and c.node_id and _has_address(c, network)}
     if network.ingress:
         # Every node of the swarm has a sandbox on the ingress network, with or without tasks.
@@ -118,10 +120,10 @@ def address_use(
     balancers = len(node_ids) if network.driver == "overlay" else 0
     return AddressUse(
         subnet,
-        virtual + held + balancers + standalone,
+        virtual + task_count + balancers + standalone,
         pool_size(network.ipam.configs),
         virtual,
-        held,
+        task_count,
         balancers,
         standalone,
         tasks is None,

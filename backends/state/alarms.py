@@ -203,12 +203,12 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
     if not state.first_read and "replicas" in active:
         # Why replicas are missing is unknown until the tasks have been fetched. Add a hidden placeholder, so that the
         # real alarm later counts as pre-existing.
-        for about, health in services_health(snapshot, now).items():
-            if health.running < health.desired and ("replicas", about) not in present:
-                key = Key(Kind.SERVICE, about)
+        for service_id, health in services_health(snapshot, now).items():
+            if health.running < health.desired and ("replicas", service_id) not in present:
+                key = Key(Kind.SERVICE, service_id)
                 placeholder = Alarm(
                     rule="replicas",
-                    subject_id=about,
+                    subject_id=service_id,
                     key=key,
                     name="",
                     severity="err",

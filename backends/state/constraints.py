@@ -13,7 +13,7 @@ from msgspec import Struct
 from backends.model import Node
 
 #: Constraint key → (the ``Node`` field that it tests, its name in messages).
-_FACTS = {
+_NODE_FIELDS = {
     "node.id": ("id", "id"),
     "node.hostname": ("hostname", "host name"),
     "node.ip": ("address", "address"),
@@ -41,7 +41,7 @@ class Constraint(Struct, frozen=True):
         for prefix, noun in (("node.labels.", "label "), ("engine.labels.", "engine label ")):
             if lower.startswith(prefix):
                 return f"{noun}{self.key[len(prefix) :]}={self.value}"
-        return f"{_FACTS[lower][1] if lower in _FACTS else self.key} {self.value}"
+        return f"{_NODE_FIELDS[lower][1] if lower in _NODE_FIELDS else self.key} {self.value}"
 
 
 def parse_constraint(text: str) -> Constraint | None:
@@ -60,9 +60,9 @@ def satisfies(node: Node, constraint: Constraint) -> bool:
     for prefix, labels in (("node.labels.", node.labels), ("engine.labels.", node.engine_labels)):
         if lower.startswith(prefix):
             return (labels.get(key[len(prefix) :], "").casefold() == constraint.value.casefold()) is constraint.equal
-    if lower not in _FACTS:
+    if lower not in _NODE_FIELDS:
         return False
-    return (getattr(node, _FACTS[lower][0]).casefold() == constraint.value.casefold()) is constraint.equal
+    return (getattr(node, _NODE_FIELDS[lower][0]).casefold() == constraint.value.casefold()) is constraint.equal
 
 
 def _matches_address(address: str, expected: str) -> bool:

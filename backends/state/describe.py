@@ -40,7 +40,7 @@ _SIGNALS = {
 }
 _GOOD = frozenset({"running", "complete", "ready", "reachable", "active", "completed", "healthy"})
 _BAD = frozenset({"failed", "rejected", "down", "unreachable"})
-_DOUBTFUL = frozenset({"unknown", "disconnected"})
+_UNCERTAIN = frozenset({"unknown", "disconnected"})
 _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
@@ -174,15 +174,17 @@ def relay_text(event: Event, snapshot: Snapshot) -> str:
     if relay is None:
         return ""
     node = snapshot.nodes.get(relay.node_id)
-    link = f"relay service to {node.name}" if node is not None else "relay service"
+    subject = f"relay service to {node.name}" if node is not None else "relay service"
     by = f" by {relay.user}" if relay.user else ""
-    services = [one for one in snapshot.relays_seen.values() if one.node_id == relay.node_id and one.run == relay.run]
+    services = [
+        other for other in snapshot.relays_seen.values() if other.node_id == relay.node_id and other.run == relay.run
+    ]
     if event.action == "create":
-        is_first = relay is min(services, key=lambda one: one.created or 0.0)
-        return f"{link} started{by}" if is_first else f"{link}: extra instance created"
-    if relay is not services[-1] or any(one.id in snapshot.relays for one in services):
-        return f"{link}: unused instance removed"
-    return f"{link} ended (started{by})" if by else f"{link} ended"
+        is_first = relay is min(services, key=lambda other: other.created or 0.0)
+        return f"{subject} started{by}" if is_first else f"{subject}: extra instance created"
+    if relay is not services[-1] or any(other.id in snapshot.relays for other in services):
+        return f"{subject}: unused instance removed"
+    return f"{subject} ended (started{by})" if by else f"{subject} ended"
 
 
 def _node(event: Event, lookup: ContainerLookup) -> _Description:
@@ -202,7 +204,7 @@ def _node(event: Event, lookup: ContainerLookup) -> _Description:
         else:
             parts.append(f"{old} → {new}" if old else new)
         good = new in _GOOD or (name, new) == ("leader", "true")
-        level = "err" if new in _BAD else "warn" if new in _DOUBTFUL else "ok" if good else "chg"
+        level = "err" if new in _BAD else "warn" if new in _UNCERTAIN else "ok" if good else "chg"
         worst = max(worst, level, key=_SEVERITY_ORDER.index)
     return worst, ", ".join(parts)
 

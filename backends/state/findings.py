@@ -83,19 +83,19 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     troubled = _TROUBLE.of(s, "trouble")
     # Metrics change constantly, but ``_LOAD`` returns the same tuple object until the problems in them change.
     load_inputs = (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed)
-    short = _LOAD.get(s, load_inputs, lambda: tuple(_load_findings(s)))
+    load_findings = _LOAD.get(s, load_inputs, lambda: tuple(_load_findings(s)))
 
     def worst_first() -> tuple[Finding, ...]:
         quick = (*_port_findings(ports), *_container_findings(troubled, relations(s)))
-        return tuple(sorted((*slow, *quick, *short, *map(_from_doctor, s.network_faults)), key=_urgency))
+        return tuple(sorted((*slow, *quick, *load_findings, *map(_from_doctor, s.network_faults)), key=_urgency))
 
-    return _SORTED.get(s, (slow, ports, troubled, short, s.network_faults), worst_first)
+    return _SORTED.get(s, (slow, ports, troubled, load_findings, s.network_faults), worst_first)
 
 
-def _from_doctor(trouble: NetworkCheckFault) -> Finding:
-    severity: Severity = "err" if trouble.severe else "warn"
-    word = "failing" if trouble.severe else "degraded"
-    return Finding("doctor", DOCTOR, trouble.name, severity, word, trouble.message, "", trouble.since, ("doctor",))
+def _from_doctor(fault: NetworkCheckFault) -> Finding:
+    severity: Severity = "err" if fault.severe else "warn"
+    state = "failing" if fault.severe else "degraded"
+    return Finding("doctor", DOCTOR, fault.name, severity, state, fault.message, "", fault.since, ("doctor",))
 
 
 def _load_findings(s: Snapshot) -> Iterator[Finding]:
@@ -158,9 +158,9 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
             "pending": "this node is still joining the swarm",
             "error": "this node cannot take part in the swarm",
         }[membership.state]
-        word = "waiting" if membership.state == "pending" else "failed"
-        severity: Severity = "warn" if word == "waiting" else "err"
-        yield Finding("quorum", key, "swarm", severity, word, message, membership.error)
+        state = "waiting" if membership.state == "pending" else "failed"
+        severity: Severity = "warn" if state == "waiting" else "err"
+        yield Finding("quorum", key, "swarm", severity, state, message, membership.error)
         return
     if not membership.control_available:
         return
@@ -291,14 +291,14 @@ def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
 def _container_findings(troubled: Sequence[Container], index: Relations) -> Iterator[Finding]:
     for container in troubled:
         h = container_health(container)
-        word, message = h.state, h.reason
+        state, message = h.state, h.reason
         if container.state == "restarting":
             code = "" if container.exit_code is None else f" (exit {container.exit_code})"
-            word, message = "failing", f"keeps restarting{code}"
+            state, message = "failing", f"keeps restarting{code}"
         elif container.state == "dead":
             message = "its engine could not remove it"
         name = index.short_name(container.name, container.task_id)
-        yield Finding("health", container.key, name, "err", word, message, "", container.since, ("logs", "open"))
+        yield Finding("health", container.key, name, "err", state, message, "", container.since, ("logs", "open"))
 
 
 def _container_problem(container: Container) -> tuple[str, ...]:

@@ -21,8 +21,8 @@ class Health(Struct, frozen=True):
     reason: str = ""
 
 
-def _health(word: str, reason: str = "") -> Health:
-    return Health(word, severity(word), reason)
+def _health(state: str, reason: str = "") -> Health:
+    return Health(state, severity(state), reason)
 
 
 def node_health(node: Node) -> Health:

@@ -94,9 +94,9 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
     """
     names = _NAMES.get(snapshot, (snapshot.services,), lambda: _names(snapshot.services.values()))
     host = host.lower().removeprefix("tasks.")
-    on_shared_network = [one for network in caller.networks for one in names.get((network.target, host), ())]
+    on_shared_network = [service for network in caller.networks for service in names.get((network.target, host), ())]
     services = on_shared_network or names.get((f"stack {caller.stack}", host)) or names.get(("", host), [])
-    return tuple({one.id: one for one in services}.values())
+    return tuple({service.id: service for service in services}.values())
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:

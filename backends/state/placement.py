@@ -159,10 +159,10 @@ def _tests(
     tests += addresses
     tests += _plugins(node, drivers)
     if service.max_per_node and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
-        held = sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t))
-        passed = held < service.max_per_node
+        replicas = sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t))
+        passed = replicas < service.max_per_node
         tests.append(
-            Test("per node", passed, "" if passed else f"has {plural(held, 'task')} (max {service.max_per_node})")
+            Test("per node", passed, "" if passed else f"has {plural(replicas, 'task')} (max {service.max_per_node})")
         )
     return tests
 
@@ -205,19 +205,19 @@ def _availability(node: Node) -> str:
 
 
 def _resources(service: Service, node: Node, index: Relations) -> list[Test]:
-    def test(name: str, required: int, free: int, room: str) -> Test:
+    def test(name: str, required: int, free: int, message: str) -> Test:
         if node.state == "ready" and free < required:
-            return Test(name, False, room)
+            return Test(name, False, message)
         return Test(name, True if node.state == "ready" and Kind.TASK in index.snapshot.listed else None)
 
-    tests, wants = [], service.resources
-    if wants.reserve_cpu:
+    tests, resources = [], service.resources
+    if resources.reserve_cpu:
         free = node.nano_cpus - reserved(node, index, attrgetter("reserve_cpu"))
-        tests.append(test("cpu", wants.reserve_cpu, free, f"{free / 1e9:.3g} cpu free"))
-    if wants.reserve_memory:
+        tests.append(test("cpu", resources.reserve_cpu, free, f"{free / 1e9:.3g} cpu free"))
+    if resources.reserve_memory:
         free = node.memory - reserved(node, index, attrgetter("reserve_memory"))
-        tests.append(test("memory", wants.reserve_memory, free, f"{free / 2**30:.3g} GiB free"))
-    for kind, required in wants.reserve_generic:
+        tests.append(test("memory", resources.reserve_memory, free, f"{free / 2**30:.3g} GiB free"))
+    for kind, required in resources.reserve_generic:
         size = dict(node.generic).get(kind, 0)
         free = size - reserved(node, index, generic_of(kind))
         tests.append(test(kind, required, free, f"{max(0, free)} {kind} free" if size else f"no {kind}"))
@@ -438,22 +438,24 @@ def _limits(service: Service, nodes: tuple[Node, ...], index: Relations) -> Iter
             return Limit(what, None)
         return per_node(what, [amount // required for amount in free], text) if required else Limit(what, None, text)
 
-    wants = service.resources
-    if wants.reserve_memory:
+    resources = service.resources
+    if resources.reserve_memory:
         free = [max(0, node.memory - reserved(node, index, attrgetter("reserve_memory"))) for node in nodes]
-        yield resource("memory", free, wants.reserve_memory, f"{sum(free) / 2**30:.3g} GiB free")
+        yield resource("memory", free, resources.reserve_memory, f"{sum(free) / 2**30:.3g} GiB free")
     else:
         yield Limit("memory", None, "none reserved")
-    if wants.reserve_cpu:
+    if resources.reserve_cpu:
         free = [max(0, node.nano_cpus - reserved(node, index, attrgetter("reserve_cpu"))) for node in nodes]
-        yield resource("cpu", free, wants.reserve_cpu, f"{sum(free) / 1e9:.3g} cpu free")
-    for kind, required in wants.reserve_generic:
+        yield resource("cpu", free, resources.reserve_cpu, f"{sum(free) / 1e9:.3g} cpu free")
+    for kind, required in resources.reserve_generic:
         free = [max(0, dict(node.generic).get(kind, 0) - reserved(node, index, generic_of(kind))) for node in nodes]
         yield resource(kind, free, required, f"{sum(free)} free")
     yield from _free_addresses(service, index)
     if (max_per_node := service.max_per_node) and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
-        held = [sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t)) for node in nodes]
-        yield per_node("per node", [max(0, max_per_node - count) for count in held], f"at most {max_per_node}")
+        replicas = [
+            sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t)) for node in nodes
+        ]
+        yield per_node("per node", [max(0, max_per_node - count) for count in replicas], f"at most {max_per_node}")
     if any(port.mode == "host" and port.published for port in service.ports):
         occupied = {t.node_id for t in index.tasks_of(service.id) if t.holds_resources}
         yield per_node("ports", [int(node.id not in occupied) for node in nodes], "one per node")

@@ -50,8 +50,8 @@ def published(
                 continue
             node_ids: tuple[str, ...] = ()
             if p.mode == "host":
-                held = {t.node_id for t in tasks_of.get(service.id, ()) if not t.is_over and t.node_id}
-                node_ids = tuple(sorted(held))
+                task_nodes = {t.node_id for t in tasks_of.get(service.id, ()) if not t.is_over and t.node_id}
+                node_ids = tuple(sorted(task_nodes))
             ports.append(PublishedAt(p.published, p.protocol, p.target, p.mode, service.id, "", service.name, node_ids))
     for container in containers:
         seen: set[tuple[int, str]] = set()
@@ -84,7 +84,7 @@ def _with_conflicts(ports: list[PublishedAt], nodes: Mapping[str, Node]) -> tupl
     result: list[PublishedAt] = []
     for p in ports:
         rivals = [o for o in by_port[p.port, p.protocol] if o is not p and _clash(p, o)]
-        text = "; ".join(_claim(o, nodes) for o in rivals)
+        text = "; ".join(_describe_use(o, nodes) for o in rivals)
         result.append(replace(p, conflict=text) if text else p)
     return tuple(result)
 
@@ -111,7 +111,7 @@ def _same_address(first: str, other: str) -> bool:
     return first in every or other in every or first == other
 
 
-def _claim(p: PublishedAt, nodes: Mapping[str, Node]) -> str:
+def _describe_use(p: PublishedAt, nodes: Mapping[str, Node]) -> str:
     if p.mode == "ingress":
         return f"{p.name} publishes it on every node"
     names = [nodes[i].name if i in nodes else i[:12] for i in p.node_ids if i]

@@ -29,17 +29,20 @@ class Project(Value, frozen=True, kw_only=True):
 
     @property
     def running(self) -> int:
-        return sum(one.state == "running" for one in self.containers)
+        return sum(container.state == "running" for container in self.containers)
 
     @property
     def services(self) -> tuple[str, ...]:
         """Names of the project's Compose services, sorted."""
-        return tuple(sorted({service_of(one) for one in self.containers}))
+        return tuple(sorted({service_of(container) for container in self.containers}))
 
     @property
     def files(self) -> str:
         """Comma-separated paths of the project's Compose files, on the machine where it was started."""
-        return next((text for one in self.containers if (text := one.labels.get(f"{_LABEL}project.config_files"))), "")
+        return next(
+            (text for container in self.containers if (text := container.labels.get(f"{_LABEL}project.config_files"))),
+            "",
+        )
 
     @property
     def command(self) -> str:
@@ -80,7 +83,7 @@ def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
 
     Containers of the same service are sorted by name. If the dependencies form a cycle, all are sorted by name.
     """
-    named = sorted(containers, key=lambda one: (one.name, one.id))
+    named = sorted(containers, key=lambda container: (container.name, container.id))
     graph: TopologicalSorter[str] = TopologicalSorter()
     for container in named:
         # The label looks like ``db:service_healthy:false,cache:service_started:false``
@@ -90,4 +93,4 @@ def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
         position = {service: at for at, service in enumerate(graph.static_order())}
     except CycleError:
         return tuple(named)
-    return tuple(sorted(named, key=lambda one: position[service_of(one)]))
+    return tuple(sorted(named, key=lambda container: position[service_of(container)]))

@@ -206,18 +206,18 @@ class Relations(Struct, frozen=True):
             sizes = _SIZES.get(
                 s, (s.networks,), lambda: {n.id: size for n in s.networks.values() if (size := rough_size(n))}
             )
-            held = dict.fromkeys(sizes, 0)
+            counts = dict.fromkeys(sizes, 0)
             for service in s.services.values():
                 for id in [v.network_id for v in service.virtual_ips] or [n.id for n in self.networks_of(service)]:
-                    held[id] = held.get(id, 0) + 1 + service.running
+                    counts[id] = counts.get(id, 0) + 1 + service.running
             for id, count in _LIVE_TASKS.sizes(s).items():
-                if count > held.get(id, count):
-                    held[id] = count
+                if count > counts.get(id, count):
+                    counts[id] = count
             for id, count in standalone.items():
-                held[id] = held.get(id, 0) + count
+                counts[id] = counts.get(id, 0) + count
             nodes, networks = len(s.nodes), s.networks
             return {
-                id: ((used := held[id]) + (nodes if nodes < used or networks[id].ingress else used)) / size
+                id: ((used := counts[id]) + (nodes if nodes < used or networks[id].ingress else used)) / size
                 for id, size in sizes.items()
             }
 
@@ -259,15 +259,15 @@ class Relations(Struct, frozen=True):
             return Users(_SERVICES.of(s, f"{key.kind.value}:{key.id}"))
         if key.kind is Kind.VOLUME and key.id in s.volumes:
             volume = s.volumes[key.id]
-            held = _HOLDING.of(s, f"volume:{volume.id}")
-            return Users(_SERVICES.of(s, f"volume:{volume.name}"), held)
+            containers = _HOLDING.of(s, f"volume:{volume.id}")
+            return Users(_SERVICES.of(s, f"volume:{volume.name}"), containers)
         if key.kind is Kind.IMAGE and key.id in s.images:
             image = s.images[key.id]
             services: dict[str, Service] = {}
             for reference in (*image.tags, *image.digests):
                 services |= {i.id: i for i in _SERVICES.of(s, f"image:{reference}")}
-            held = _HOLDING.of(s, f"image:{image.id}")
-            return Users(tuple(sorted(services.values(), key=_by_name)), held)
+            containers = _HOLDING.of(s, f"image:{image.id}")
+            return Users(tuple(sorted(services.values(), key=_by_name)), containers)
         return Users()
 
     def services_of_stack(self, stack: str) -> tuple[Service, ...]:
@@ -281,9 +281,9 @@ def relations(snapshot: Snapshot) -> Relations:
 
 
 def _unique_names(nodes: Collection[Node]) -> dict[str, str]:
-    count, ready = Counter(one.name for one in nodes), Counter(one.name for one in nodes if one.state == "ready")
-    plain = {one.id for one in nodes if count[one.name] == 1 or (one.state == "ready" and ready[one.name] == 1)}
-    return {one.id: one.name if one.id in plain else f"{one.name} ({one.id[:12]})" for one in nodes}
+    count, ready = Counter(node.name for node in nodes), Counter(node.name for node in nodes if node.state == "ready")
+    plain = {node.id for node in nodes if count[node.name] == 1 or (node.state == "ready" and ready[node.name] == 1)}
+    return {node.id: node.name if node.id in plain else f"{node.name} ({node.id[:12]})" for node in nodes}
 
 
 def _by_name(thing: Service | Container | Network) -> tuple[str, str]:

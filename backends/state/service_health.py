@@ -25,7 +25,7 @@ SETTLING = 30.0
 SCHEDULE_DELAY = 30.0
 #: A replica is in a restart loop if ``LOOP_EXITS`` tasks in a row exit with 0 within ``SHORT_RUN`` seconds.
 SHORT_RUN, LOOP_EXITS = 15.0, 3
-_ENDED_WORDS = {"complete": "complete", "failed": "failed", "rejected": "failed", "orphaned": "unknown"}
+_ENDED_STATES = {"complete": "complete", "failed": "failed", "rejected": "failed", "orphaned": "unknown"}
 EXIT_LOOP_FIX = (
     "Run the container's command in the foreground. If the command is meant to exit, use "
     f"--restart-condition on-failure, --mode replicated-job, or a --restart-delay of {SCHEDULE_DELAY:.0f}s or more."
@@ -93,7 +93,7 @@ def task_word(task: Task, node: Node | None = None) -> str:
     ``node`` is the task's node. While it is down, the last reported state may be outdated, so ``unknown`` is returned.
     """
     if task.is_over:
-        return _ENDED_WORDS.get(task.state, "shutdown")
+        return _ENDED_STATES.get(task.state, "shutdown")
     if node is not None and node.state == "down":
         return "unknown"
     if task.state in ("running", "pending"):
@@ -121,9 +121,9 @@ def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tu
         desired = [t for t in members if _is_desired(t)]
         current = next((t for t in desired if not t.is_over), desired[0] if desired else members[0])
         failures = sum(1 for t in members if t.failed and _failed_at(t) >= now - FAILURE_WINDOW)
-        word = task_word(current, nodes.get(current.node_id))
+        state = task_word(current, nodes.get(current.node_id))
         past = tuple(t for t in members if t is not current)
-        slots.append(SlotHealth(slot, current.node_id, word, current, past, failures))
+        slots.append(SlotHealth(slot, current.node_id, state, current, past, failures))
     live = tuple(s for s in slots if s.failures or (s.current is not None and _is_desired(s.current)))
     return live or tuple(slots)
 
@@ -364,14 +364,16 @@ def desired_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[T
         # The engine's count leaves out the tasks that have completed, and those that failed for good.
         used = {t.node_id for t in tasks or () if t.iteration == service.iteration and (_is_desired(t) or t.failed)}
         return len(used) or service.desired + service.completed
-    held = {t.node_id for t in tasks or () if _is_desired(t)}
+    task_nodes = {t.node_id for t in tasks or () if _is_desired(t)}
     if service.mode is Mode.GLOBAL and nodes:
         constraints = [c for c in map(parse_constraint, service.constraints) if c is not None]
         fitting = [n for n in nodes.values() if n.state != "down" and all(satisfies(n, c) for c in constraints)]
         # A paused node keeps its task.
-        count = sum(1 for n in fitting if n.availability == "active" or (n.availability == "pause" and n.id in held))
+        count = sum(
+            1 for n in fitting if n.availability == "active" or (n.availability == "pause" and n.id in task_nodes)
+        )
         return count if tasks is not None else max(count, service.desired)
-    return service.desired if service.has_counts and service.desired else len(held)
+    return service.desired if service.has_counts and service.desired else len(task_nodes)
 
 
 def _error(task: Task) -> str:

@@ -14,19 +14,19 @@ _STATES: dict[Severity, tuple[str, ...]] = {
     "ok": ("running", "healthy", "ready"),
     "off": ("complete", "drained", "paused", "stopped", "shutdown"),
 }
-SEVERITIES = {word: level for level, words in _STATES.items() for word in words}
+SEVERITIES = {state: level for level, states in _STATES.items() for state in states}
 _RANK = {level: position for position, level in enumerate(_STATES)}
 
 
-def severity(word: str) -> Severity:
+def severity(state: str) -> Severity:
     """Returns the severity of a state: for example, ``ok`` for ``running`` and ``err`` for ``failed``.
 
     The severity determines the state's colour. An unrecognised state gets the severity ``off``, the same as
     ``stopped``.
     """
-    return SEVERITIES.get(word, "off")
+    return SEVERITIES.get(state, "off")
 
 
-def rank(word: str) -> int:
+def rank(state: str) -> int:
     """Returns the sort key of a state such as ``running`` or ``failed``; the worst state sorts first."""
-    return _RANK[severity(word)]
+    return _RANK[severity(state)]

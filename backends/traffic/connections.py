@@ -141,9 +141,9 @@ class ConnectionTable:
     def _compute(self, snapshot: Snapshot, now: float, tasks: bool) -> Traffic:
         owners = Owners(snapshot, tasks=tasks, name_of=self.names.of if self.names else str)
         pairing = pair(self._tables, owners, now - RECENT)
-        counted = [one for one in self._counted if one[0] >= now - RECENT]
-        opened = sum(one[1] for one in counted) - pairing.opened
-        accepted = sum(one[2] for one in counted) - pairing.accepted
+        counted = [counts for counts in self._counted if counts[0] >= now - RECENT]
+        opened = sum(counts[1] for counts in counted) - pairing.opened
+        accepted = sum(counts[2] for counts in counted) - pairing.accepted
         listeners = [
             ListeningPort(container=member.key, port=port, protocol=protocol, addresses=tuple(sorted(addresses)))
             for (node_id, id), table in self._tables.items()

@@ -159,8 +159,8 @@ class _PairingBuilder:
                         self._add_incoming(member, end, life)
                     else:
                         outgoing.append((member, end, life, target))
-        for one in outgoing:
-            self._add_outgoing(*one)
+        for connection in outgoing:
+            self._add_outgoing(*connection)
         self._count_server_only_connections()
         self._result.flows = tuple(
             sorted(
@@ -283,12 +283,12 @@ class _PairingBuilder:
             alike[
                 arrival.member, arrival.end.protocol, arrival.end.local, arrival.end.local_port, arrival.end.remote
             ].append(arrival)
-        groups = [(flow_key, ones) for ones in alike.values() if (flow_key := self._find_caller(ones[0]))]
+        groups = [(flow_key, sockets) for sockets in alike.values() if (flow_key := self._find_caller(sockets[0]))]
         # If the client were a container, an open connection would have been seen at its end too.
         external = {
             flow_key
-            for flow_key, ones in groups
-            if flow_key.caller.name and any(not one.lifetime.closed for one in ones)
+            for flow_key, sockets in groups
+            if flow_key.caller.name and any(not socket.lifetime.closed for socket in sockets)
         }
         for flow_key, arrivals in groups:
             if flow_key not in external and (caller := self._real_client(arrivals[0], flow_key)):

@@ -89,11 +89,11 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
             continue  # neither end is fully monitored, so a connection could have been missed
         if (caller.key, called.key) not in connected and is_up(caller) and is_up(called):
             shared = {n.id for n in index.networks_of(caller) if not n.ingress}
-            apart = shared.isdisjoint(n.id for n in index.networks_of(called))
+            disjoint = shared.isdisjoint(n.id for n in index.networks_of(called))
             dependencies.append(
-                UnusedDependency(caller=caller, called=called, variable=variable, no_shared_network=apart)
+                UnusedDependency(caller=caller, called=called, variable=variable, no_shared_network=disjoint)
             )
-    return tuple(sorted(dependencies, key=lambda one: (not one.no_shared_network, one.caller.name, one.called.name)))
+    return tuple(sorted(dependencies, key=lambda dep: (not dep.no_shared_network, dep.caller.name, dep.called.name)))
 
 
 def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
@@ -103,7 +103,9 @@ def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
     environment variable or label, or the text ``its command``.
     """
     services = snapshot.services.values()
-    return [(one, other.service, other.host.variable) for one in services for other in mentioned(one, snapshot)]
+    return [
+        (service, other.service, other.host.variable) for service in services for other in mentioned(service, snapshot)
+    ]
 
 
 def _unused_ports(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedPort, ...]:
@@ -119,8 +121,8 @@ def _unused_ports(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedPort, ...
         port = (owner.key, listener.port, listener.protocol)
         published = 0
         if isinstance(owner, Service):
-            ports = (one for one in owner.ports if (one.target, one.protocol) == port[1:])
-            published = next((one.published for one in ports), 0)
+            ports = (p for p in owner.ports if (p.target, p.protocol) == port[1:])
+            published = next((p.published for p in ports), 0)
         if port not in (outside if published else called):
             unused_ports[port] = UnusedPort(
                 owner=owner.key,
@@ -130,9 +132,7 @@ def _unused_ports(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedPort, ...
                 loopback=listener.loopback,
                 published=bool(published),
             )
-    return tuple(
-        sorted(unused_ports.values(), key=lambda one: (not one.loopback, not one.published, one.name, one.port))
-    )
+    return tuple(sorted(unused_ports.values(), key=lambda p: (not p.loopback, not p.published, p.name, p.port)))
 
 
 def _owner(container: Container, snapshot: Snapshot) -> Service | Container:
@@ -144,8 +144,12 @@ def _unused_networks(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...
     used = {flow.network for flow in traffic.flows if flow.via in (Via.TASK, Via.VIP, Via.MESH)}
     unread = (snapshot.services[id] for id in _unread(traffic, snapshot) & snapshot.services.keys())
     used |= {network.name for service in unread for network in relations(snapshot).networks_of(service)}
-    swarm = (one for one in snapshot.networks.values() if one.is_swarm and not one.config_only and not one.ingress)
-    return tuple(sorted((one for one in swarm if one.name not in used), key=lambda one: one.name))
+    swarm = (
+        network
+        for network in snapshot.networks.values()
+        if network.is_swarm and not network.config_only and not network.ingress
+    )
+    return tuple(sorted((network for network in swarm if network.name not in used), key=lambda network: network.name))
 
 
 def _unread(traffic: Traffic, snapshot: Snapshot) -> set[str]:

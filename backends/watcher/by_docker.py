@@ -42,7 +42,7 @@ async def reports(
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_MAX_CONCURRENT)
     polled: dict[str, None] = {}  # least recently polled first
-    owed = 0.0  # earliest start of the next round that stays within the CPU budget
+    next_round = 0.0  # earliest start of the next round that stays within the CPU budget
 
     async def fetch_stats(id: str) -> ContainerCounters | BackendError:
         async with gate:
@@ -55,8 +55,10 @@ async def reports(
     async def read(names: Sequence[str], running: Mapping[str, str], pause: float, again: bool = False) -> LoadReport:
         started = loop.time()
         results = await asyncio.gather(*[fetch_stats(running[name]) for name in names])
-        changed = {name: one for name, one in zip(names, results, strict=True) if isinstance(one, ContainerCounters)}
-        failed = [one for one in results if isinstance(one, BackendError) and not isinstance(one, NotFound)]
+        changed = {
+            name: result for name, result in zip(names, results, strict=True) if isinstance(result, ContainerCounters)
+        }
+        failed = [result for result in results if isinstance(result, BackendError) and not isinstance(result, NotFound)]
         if failed and not changed and not again:
             raise failed[-1]
         gone = [name for name in polled if name not in running] + [name for name in names if name not in changed]
@@ -77,18 +79,18 @@ async def reports(
         is_partial, first = len(names) < len(running), not polled
         new = [name for name in names if name not in polled] if is_partial or first else []
         pause = max(every(), (len(names) + is_partial * len(new)) * _REQUEST_COST / _CPU_BUDGET)
-        owed = max(owed, started) + pause
+        next_round = max(next_round, started) + pause
         yield await read(names, running, pause)
         if new or first:
             await asyncio.sleep(max(0.0, started + _SECOND_SAMPLE_DELAY - loop.time()))
             yield await read(new, running, pause, again=True)
-        while (left := owed - loop.time()) > 0:
+        while (left := next_round - loop.time()) > 0:
             await asyncio.sleep(min(left, _SECOND_SAMPLE_DELAY) if is_partial else left)
             # If the user scrolls to containers without metrics, start the next round early, unless polling is already
             # more than one full round over the CPU budget.
             now = shown()
             unread = now is None or any(name in running and name not in polled for name in now)
-            if is_partial and unread and owed - loop.time() < READ_ALL_LIMIT * _REQUEST_COST / _CPU_BUDGET:
+            if is_partial and unread and next_round - loop.time() < READ_ALL_LIMIT * _REQUEST_COST / _CPU_BUDGET:
                 break
 
 
@@ -98,11 +100,11 @@ def counters(stats_json: Any, machine_memory: int) -> ContainerCounters:
     def number(*path: str) -> int:
         return int(nested(stats_json, *path) or 0)
 
-    moved = {"read": 0, "write": 0}
+    io_bytes = {"read": 0, "write": 0}
     for entry in nested(stats_json, "blkio_stats", "io_service_bytes_recursive") or ():
         operation = str(entry.get("op", "")).lower()
-        if operation in moved:
-            moved[operation] += int(entry.get("value") or 0)
+        if operation in io_bytes:
+            io_bytes[operation] += int(entry.get("value") or 0)
     networks = (nested(stats_json, "networks") or {}).values()
     stats = nested(stats_json, "memory_stats", "stats") or {}
     cache = int(stats.get("inactive_file") or stats.get("total_inactive_file") or 0)
@@ -111,10 +113,10 @@ def counters(stats_json: Any, machine_memory: int) -> ContainerCounters:
         cpu=number("cpu_stats", "cpu_usage", "total_usage"),
         memory=max(0, number("memory_stats", "usage") - cache),
         memory_limit=limit if limit < machine_memory else 0,
-        received=sum(int(one.get("rx_bytes") or 0) for one in networks),
-        sent=sum(int(one.get("tx_bytes") or 0) for one in networks),
-        read=moved["read"],
-        written=moved["write"],
+        received=sum(int(network.get("rx_bytes") or 0) for network in networks),
+        sent=sum(int(network.get("tx_bytes") or 0) for network in networks),
+        read=io_bytes["read"],
+        written=io_bytes["write"],
         processes=number("pids_stats", "current"),
         periods=number("cpu_stats", "throttling_data", "periods"),
         throttled=number("cpu_stats", "throttling_data", "throttled_periods"),

@@ -70,7 +70,7 @@ class LoadHistory:
             steps.pop()
         new = min(max(1, passed), LONG) if steps else 1  # a sample covers all the time since the previous one
         steps.extend([(names, values)] * new)
-        count = sum(len(one[-1][0]) for one in self._steps.values())
+        count = sum(len(node_steps[-1][0]) for node_steps in self._steps.values())
         while len(steps) > min(SHORT, 1 + MAX_TOTAL_STEPS // (count or 1)):
             steps.popleft()
         for name in self._pinned.keys() & loads.keys():

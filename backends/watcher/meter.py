@@ -53,11 +53,11 @@ class Meter:
         if in_turns:
             self._read.update(dict.fromkeys(report.changed, report.at))
         if self._hidden:
-            loads = {id: replace(one, received=-1.0, sent=-1.0) for id, one in loads.items()}
+            loads = {id: replace(load, received=-1.0, sent=-1.0) for id, load in loads.items()}
         self._last = _pack(last | report.changed)
         busy = report.node.busy - self._busy
         self._cost = report.cost if first else (1 - _NEWEST) * self._cost + _NEWEST * report.cost
-        self._loads = PackedLoads({id: pack(one) for id, one in loads.items()})
+        self._loads = PackedLoads({id: pack(load) for id, load in loads.items()})
         self._at, self._busy = report.at, report.node.busy
         if first:
             return None
@@ -65,7 +65,7 @@ class Meter:
         disk, disk_free = node.fullest_disk
         return NodeLoad(
             containers=self._loads,
-            under_pressure=tuple(id for id, one in loads.items() if one.limits_too_low),
+            under_pressure=tuple(id for id, load in loads.items() if load.limits_too_low),
             cpu=max(0.0, 100 * busy / seconds),
             cores=node.cores,
             memory=node.memory,
@@ -89,8 +89,8 @@ def _load(old: ContainerCounters, new: ContainerCounters, seconds: float, previo
     if new.cpu < old.cpu:
         old = new
     periods = new.periods - old.periods
-    waited = (new.throttled - old.throttled) / periods if periods > 0 else 0.0
-    waited = waited if previous is None else (1 - _NEWEST) * previous.throttled + _NEWEST * waited
+    throttled = (new.throttled - old.throttled) / periods if periods > 0 else 0.0
+    throttled = throttled if previous is None else (1 - _NEWEST) * previous.throttled + _NEWEST * throttled
     return Load(
         _rate(new.cpu - old.cpu, seconds * 1e7),
         new.memory,
@@ -101,7 +101,7 @@ def _load(old: ContainerCounters, new: ContainerCounters, seconds: float, previo
         _rate(new.read - old.read, seconds),
         _rate(new.written - old.written, seconds),
         new.processes,
-        waited if waited >= 0.001 else 0.0,
+        throttled if throttled >= 0.001 else 0.0,
         new.killed,
     )
 

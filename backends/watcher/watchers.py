@@ -164,8 +164,8 @@ class Watchers:
 
     def _changed(self, changes: Changes) -> None:
         if changes.links:
-            linked, self._links_changed = self._links_changed, asyncio.Event()
-            linked.set()
+            changed, self._links_changed = self._links_changed, asyncio.Event()
+            changed.set()
             if self._sync_timer is None:
                 self._sync_timer = self._loop.call_later(
                     _WAIT_PER_NODE * len(self._store.snapshot.nodes), self._sync_nodes
@@ -217,7 +217,7 @@ class Watchers:
     def _shown(self) -> set[str] | None:
         """Returns the short container IDs and node IDs whose metrics are on screen, or ``None`` to mean all."""
         interest, index = self._on_screen, relations(self._store.snapshot)
-        ids = [one.id for service in interest.services for one in index.containers_of(service)]
+        ids = [container.id for service in interest.services for container in index.containers_of(service)]
         return None if interest.all_load else {id[:ID_LENGTH] for id in (*ids, interest.processes)} | interest.visible
 
     def _link_of(self, node_id: str) -> LinkState | None:
@@ -380,7 +380,7 @@ class Watchers:
             self._publish_timer = self._loop.call_at(min(self._idle_at, self._publish_deadline), self._publish)
             return
         self._publish_timer = None
-        moved, self._traffic_dirty = self._traffic_dirty, False
+        traffic_changed, self._traffic_dirty = self._traffic_dirty, False
         new = {}
         while self._new:  # each report is freed as soon as it is computed
             node_id, load = self._new.popleft()
@@ -396,5 +396,5 @@ class Watchers:
                 self.history.forget(node_id)  # graphs cannot show a gap, so start over
         if new:
             self._store.update_load(new)
-        if moved:
+        if traffic_changed:
             self._store.notify(Changes(traffic=True))

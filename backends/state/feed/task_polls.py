@@ -165,4 +165,4 @@ def _is_short_of_replicas(service: Service) -> bool:
 
 
 #: The services that are missing replicas. Their order does not matter, so the builtin ``id`` is the sort key.
-_SHORT: Grouping[Service] = Grouping("services", lambda one: ("",) if _is_short_of_replicas(one) else (), id)
+_SHORT: Grouping[Service] = Grouping("services", lambda service: ("",) if _is_short_of_replicas(service) else (), id)

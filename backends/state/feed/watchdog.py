@@ -59,8 +59,8 @@ class EngineWatchdog:
         """A status message if the engine has missed a ping or the connection is slow; otherwise empty."""
 
     def _received(self) -> _Received:
-        budget, shared = self._engine.request_stats, self._engine.shared
-        return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
+        stats, shared = self._engine.request_stats, self._engine.shared
+        return _Received(stats.bytes, stats.parts, shared.received if shared is not None else 0)
 
     async def ping(self, limit: float = PING_TIMEOUT) -> bool:
         """Pings the engine, and returns whether it is alive.

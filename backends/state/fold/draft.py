@@ -57,7 +57,7 @@ TOMBSTONE_TTL = 600.0
 _SWEEP = 1024
 #: Indexes of node-local objects by node. Their order does not matter, so the builtin ``id`` is the sort key.
 _BY_NODE: dict[Kind, Grouping[Any]] = {
-    kind: Grouping(FIELDS[kind], lambda one: (one.node_id,), id) for kind in LOCAL_KINDS
+    kind: Grouping(FIELDS[kind], lambda item: (item.node_id,), id) for kind in LOCAL_KINDS
 }
 
 
@@ -299,7 +299,9 @@ def stacks_of(objects: Callable[[str], Mapping[str, Any]]) -> dict[str, Stack]:
 def _stack(name: str, parts: Mapping[str, Sequence[Any]]) -> Stack:
     """Builds a ``Stack``. ``parts`` holds its objects by type, such as ``{"services": [...], "networks": [...]}``."""
     ids = {field: tuple(sorted(item.id for item in items)) for field, items in parts.items()}
-    created = min((one.created for one in parts.get("services", ()) if one.created is not None), default=None)
+    created = min(
+        (service.created for service in parts.get("services", ()) if service.created is not None), default=None
+    )
     return Stack(name=name, created=created, **ids)
 
 
