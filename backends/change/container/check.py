@@ -29,10 +29,10 @@ _MIN_MEMORY = 6 << 20
 def state_check(
     invalid_states: frozenset[str] = frozenset(), suggestion: str = ""
 ) -> Callable[..., Iterator[Diagnostic]]:
-    """Returns a function that validates a command's containers before the command is sent.
+    """Returns a function that validates the containers named in a command such as ``docker start``.
 
-    It reports an error for each container that does not exist or is in one of ``invalid_states``. ``suggestion`` is the
-    advice shown for an invalid state.
+    The function reports an error for each container that does not exist, or whose state is in ``invalid_states``.
+    ``suggestion`` is the advice shown with an error about the state.
     """
 
     def check(request: MultiTargetRequest, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -58,7 +58,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) 
 def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
     """Rejects a container name that the engine would reject."""
     if not _NAME.match(name):
-        hint = "use two or more characters: a letter or digit, then also _ . and -"
+        hint = "use two or more letters, digits, _ . or -, starting with a letter or digit"
         yield error(f"Invalid container name ({name})", field, hint)
 
 
@@ -140,12 +140,16 @@ def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnost
 
 
 def accepts_containers(network: Network) -> bool:
-    """Checks whether a new container can be attached to the network."""
+    """Returns whether ``docker run --network`` can use ``network``: it must be user-defined, and either local or
+    attachable.
+    """
     return is_user_defined(network.name) and network.name != GATEWAY and (network.attachable or not network.is_swarm)
 
 
 def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
-    """Returns (host port, protocol) for each published port that specifies a host port."""
+    """Returns the host ports that ``docker run --publish`` asks for, as (port, protocol) pairs. For example, ``-p
+    8080:80`` gives ``(8080, "tcp")``.
+    """
     ports = []
     for text in request.options.values("publish"):
         try:
@@ -159,7 +163,7 @@ def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
 def taken_ports(snapshot: Snapshot, node_id: str = "") -> dict[tuple[int, str], str]:
     """Maps each (port, protocol) in use on a node to the name of the service or container that uses it.
 
-    The default node is the one whose engine ``snapshot`` was taken from.
+    If ``node_id`` is empty, the node is the one that dnet-tui is connected to.
     """
     node_id = node_id or snapshot.node_id
     return {

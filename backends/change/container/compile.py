@@ -18,11 +18,11 @@ from backends.errors import NotFound
 
 #: Seconds to wait for a container to stop if its own stop timeout is unknown.
 _STOP_TIMEOUT = 900.0
-#: ``docker wait`` blocks until the container exits.
+#: In seconds; practically unlimited, because ``docker wait`` blocks until the container exits.
 _WAIT_TIMEOUT = 10.0**7
 #: Maps ``docker update`` flags to their JSON fields, which are the same as for ``docker run``.
 LIMITS = {name: CREATE[name].part.removeprefix("HostConfig.") for name in ContainerUpdate.flags if name != "restart"}
-#: Other fields that the CLI sends, always empty.
+#: Fields that the docker CLI includes in every ``docker update`` request, always with an empty value.
 _UNUSED: Spec = {
     "CgroupParent": "",
     **dict.fromkeys(
@@ -37,14 +37,20 @@ _UNUSED: Spec = {
 
 
 def path_of(name: str) -> str:
-    """Returns a container's API path. ``name`` may have the leading slash that the engine adds."""
+    """Returns a container's Engine API path, such as ``/containers/web``. A leading slash in ``name``, as in ``docker
+    inspect`` output, is ignored.
+    """
     return f"/containers/{name_segment('container', name.removeprefix('/'))}"
 
 
 def action_compiler(
     action: str, timeout: float | None = None
 ) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that works out the API requests for a container command such as ``docker stop``."""
+    """Returns a function that queues one ``POST /containers/NAME/ACTION`` request for each container in a command such
+    as ``docker stop``.
+
+    ``timeout`` is how many seconds to wait for the response if the command does not set ``--timeout``.
+    """
 
     async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
         flag_values = {flag: str(values[-1]) for flag, values in request.options.parsed(request.flags).items()}
@@ -81,7 +87,10 @@ async def rename(request: ContainerRename, recorder: Recorder, env: CommandEnvir
 
 
 async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Also saves each container's current limits, so that the update can be previewed and undone."""
+    """Queues the API requests for ``docker update`` in ``recorder``, without sending them.
+
+    Also records each container's current limits, so that the update can be previewed and undone.
+    """
     if not request.options.items:
         raise refuse("you must provide one or more flags when using this command", "", "such as --memory 512m")
     body = limits(request.options)
@@ -109,7 +118,10 @@ def limits(options: OptionSet) -> Spec:
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether an API call on a container took effect, after its response was lost."""
+    """Finds out whether an API request such as "stop container" took effect, by inspecting the container.
+
+    Used when the request was sent but no response arrived.
+    """
     path, _, tail = step.path.partition("?")
     container, _, action = path.removeprefix("/containers/").partition("/")
     try:

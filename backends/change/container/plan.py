@@ -31,7 +31,7 @@ from backends.change.steps import Compiled
 from backends.model import RUNNING, Container, Snapshot
 from backends.state.wording import listing, plural, short_image
 
-#: What happens to tasks that stop.
+#: Tells the user what happens when the container of a Swarm task stops.
 REPLACED = "the swarm starts a replacement"
 _TERMINATING_SIGNALS = frozenset({f"SIG{name}" for name in ("KILL", "TERM", "INT", "QUIT", "9", "15", "2", "3")})
 
@@ -44,9 +44,7 @@ def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
 def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -> Iterator[str]:
     """Yields a note for each service that owns some of the containers in ``targets``.
 
-    Example: ``web.1 is a task of web: the swarm starts a replacement.``
-
-    ``effect`` is the text after the colon.
+    ``effect`` is the text after the colon in a note such as ``web.1 is a task of web: the swarm starts a replacement.``
     """
     for service in sorted({container.service_name for container in targets if container.service_name}):
         names = [container.name for container in targets if container.service_name == service]
@@ -61,9 +59,10 @@ def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -
 def action_planner(
     verb: str, effect: str, task_effect: str = "", needs_running: bool | None = None
 ) -> Callable[[MultiTargetRequest, Snapshot, Compiled | None], PlanSummary]:
-    """Returns a function that tells the user what a container command such as ``docker stop`` will do.
+    """Returns a function that describes to the user what a container command such as ``docker stop`` will do.
 
-    ``effect`` is the text after the container's name, such as "stays stopped until you start it".
+    ``effect`` is the text that follows a container's name, such as "stays stopped until you start it". ``task_effect``
+    is used instead for a container that belongs to a Swarm task.
     """
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -165,7 +164,7 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
 def _current_value(before: object, name: str) -> str:
     """Returns a container's current value for the ``docker update`` flag ``name``; empty if unset.
 
-    The value is formatted as on the command line. ``before`` is the container's ``HostConfig``.
+    ``before`` is the container's ``HostConfig``. The value is formatted as it would be typed on the command line.
     """
     if name == "restart":
         policy = as_object(nested(as_object(before), "RestartPolicy"))
@@ -178,7 +177,10 @@ def _current_value(before: object, name: str) -> str:
 
 
 def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``docker update`` command that restores the previous limits, or a note on why there is none."""
+    """Returns the ``docker update`` command that restores a container's previous limits.
+
+    If no command can do that, the result has only a note that tells the user why.
+    """
     if len(request.names) != 1 or not compiled.targets:
         return Undo(note="available only when one container is updated")
     previous = {name: _current_value(compiled.targets[0].before, name) for name in request.options}
@@ -189,9 +191,9 @@ def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot
 
 
 def undo_by(opposite: type[MultiTargetRequest]) -> Callable[[MultiTargetRequest, Compiled, Snapshot], Undo]:
-    """Returns a function that builds the undo of a container command, such as ``start`` to undo ``stop``.
+    """Returns a function that undoes a container command by building the ``opposite`` command for the same containers.
 
-    The undo runs ``opposite`` on the same containers.
+    For example, ``docker start web`` undoes ``docker stop web``.
     """
     return lambda request, *_: Undo(opposite(names=request.names))
 

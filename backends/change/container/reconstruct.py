@@ -1,4 +1,4 @@
-"""Reconstructs the ``docker run`` command for an inspected container."""
+"""Works out the ``docker run`` command that would recreate an existing container, from its ``docker inspect`` data."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends.model.container import TASK_LABEL
 
 #: Labels set by Compose and Swarm, which would mistake the new container for one of theirs.
 _OWNED_LABELS = ("com.docker.compose.", "com.docker.swarm.", "com.docker.stack.")
-#: Values that the engine fills in, by flag.
+#: For each flag, the values that the engine reports if the flag was not given.
 _DEFAULTS: Mapping[str, tuple[object, ...]] = {
     "restart": ({"Name": "no", "MaximumRetryCount": 0}, {"Name": "", "MaximumRetryCount": 0}),
     "log-driver": ("json-file",),
@@ -56,9 +56,10 @@ def as_run(
     info: Spec | None = None,
     mac_address: bool = False,
 ) -> ContainerRun:
-    """Returns the ``docker run`` request that recreates a container from its ``docker inspect`` data.
+    """Returns the ``docker run`` command that recreates a container from its ``docker inspect`` data.
 
-    The new container reuses the volumes. It keeps its IP addresses only on the networks listed in ``addressed``.
+    The new container reuses the old one's volumes. It keeps its static IP addresses only on the networks named in
+    ``addressed``.
     """
     full_config, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in full_config.items() if value != image.get(key)}
@@ -77,7 +78,7 @@ def as_run(
     flag_values["mac-address"] = [full_config["MacAddress"]] if mac_address and full_config.get("MacAddress") else []
     as_task = {"TaskTemplate": {"ContainerSpec": {**config, "Ulimits": host.get("Ulimits")}}}
     flag_values |= {name: list(texts) for part in (HEALTH, ULIMITS) for name, texts in part.read(as_task, {}).items()}
-    # --entrypoint takes one word, and with it the image's command no longer applies.
+    # --entrypoint takes only the executable, and it clears the image's CMD. So its arguments go into the command.
     entrypoint = list(full_config.get("Entrypoint") or ())
     own_entrypoint = entrypoint != (image.get("Entrypoint") or [])
     command = (*entrypoint[1:], *(full_config.get("Cmd") or ())) if own_entrypoint else tuple(config.get("Cmd") or ())
@@ -121,16 +122,16 @@ def as_run(
 def unreproduced_fields(
     inspected: Spec, request: ContainerRun, skipped_networks: Collection[str] = ()
 ) -> tuple[str, ...]:
-    """Returns the settings of a container that would be lost if it were recreated with ``request``.
+    """Returns the settings that a container would lose if it were recreated with the ``docker run`` command
+    ``request``.
 
-    ``inspected`` is the container's inspect JSON. ``request`` is the ``docker run`` command that ``as_run`` built from
-    that JSON.
+    ``inspected`` is the container's ``docker inspect`` data, from which ``as_run`` built ``request``.
     """
     try:
         body = new_container(request, CommandEnvironment(environ={}))
     except BadCommand as refused:
         return tuple(f"a valid {error.flag or 'value'}" for error in refused.errors)
-    # A flag that maps to a field has either set it or left it at the engine's default.
+    # A field that maps directly to a flag is never lost: either the flag sets it, or it has the engine's default.
     covered = {*_FILLED_IN, *(flag.part.split(".")[1] for flag in RUN.values() if flag.part and "." in flag.part)}
     names = [
         key

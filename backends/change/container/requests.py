@@ -1,4 +1,6 @@
-"""Arguments and flags of the ``docker container`` commands. Those of ``run`` are in ``run_flags.py``."""
+"""Defines the arguments and flags of the ``docker container`` commands. The flags of ``docker run`` and ``docker
+create`` are in ``run_flags.py``.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,7 @@ _STOPPING = FlagTable(
 
 
 class ContainerStart(MultiTargetRequest):
-    """The containers always start in the background; ``--attach`` is ignored."""
+    """A ``docker start`` command. dnet-tui always starts containers in the background, so it ignores ``--attach``."""
 
     syntax = "container start CONTAINER [CONTAINER...]"
     flags = FlagTable(
@@ -94,7 +96,7 @@ class ContainerRename(SingleTargetRequest):
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
         if not all(arguments):
             raise refuse(
-                "Neither old nor new names may be empty", "NEW_NAME", "use the name of a container, and a new one"
+                "Neither old nor new names may be empty", "NEW_NAME", "enter the container's current and new names"
             )
         return cls(name=arguments[0], new_name=arguments[1], options=options)
 
@@ -133,7 +135,7 @@ class ContainerCreate(FromImage):
 
 
 class ContainerRun(ContainerCreate):
-    """The container always runs in the background, as with ``--detach``."""
+    """A ``docker run`` command. dnet-tui always runs the container in the background, as if ``--detach`` were given."""
 
     syntax = "container run IMAGE [COMMAND] [ARG...]"
     flags = RUN

@@ -30,15 +30,17 @@ from backends.errors import BackendError, NotFound
 from backends.quoting import command_line
 
 CREATED = "{id}"
-"""Placeholder for the new container's ID in the API calls that follow its creation."""
+"""Placeholder for a new container's ID in queued API requests, such as ``/containers/{id}/start``. It is replaced with
+the real ID once the container has been created.
+"""
 #: Networks that every engine has.
 PREDEFINED = ("default", "bridge", "host", "none")
 _API_SOCKET = "/var/run/docker.sock"
 #: API version from which a container can be created with several networks.
 _SEVERAL_NETWORKS = "1.44"
-#: Fields that are sent only if given, even when false or zero.
+#: Fields for which false or zero differs from unset (pointers in Go). They are sent whenever their flag is given.
 _POINTERS = frozenset({"Init", "StopTimeout"})
-#: What the CLI sends without any flag.
+#: The ``HostConfig`` that the docker CLI sends if no flags are given.
 _HOST: Spec = {
     **dict.fromkeys(
         (
@@ -225,8 +227,9 @@ def is_user_defined(network: str) -> bool:
 
 
 def _fill_networks(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnvironment) -> None:
-    """Adds an endpoint for each ``--network`` to the body of a container create request. ``--ip``, ``--network-alias``
-    and similar flags apply to the first network.
+    """Adds an endpoint for each ``--network`` to the body of a container create request.
+
+    ``--ip``, ``--network-alias`` and similar flags apply to the first network.
     """
     networks = [dict(network) for network in flag_values.get("network", ())]
     first, *others = networks or [{"Target": "default"}]
@@ -276,10 +279,10 @@ def _endpoint(attachment: Spec) -> Spec:
 
 
 async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker create``: queues its API requests in ``recorder`` without sending them.
+    """Queues the API requests for ``docker create`` in ``recorder``, without sending them.
 
     If the node lacks the image, a pull is queued first. (The docker CLI pulls only after creation fails.) Before API
-    1.44, a container can be created with only one network, so the others are connected afterwards.
+    1.44, a container can be created with only one network, so it is connected to its other networks afterwards.
     """
     options = request.options
     pull, platform = options.text("pull", "missing"), options.text("platform").lower()
@@ -309,7 +312,9 @@ async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvir
 
 
 def _id_file(typed_path: str, env: CommandEnvironment) -> str:
-    """Returns the absolute path of ``--cidfile``. Raises ``BadCommand`` if the file could not be created."""
+    """Returns the absolute path of the ``--cidfile`` file. Raises ``BadCommand`` if the file already exists or its
+    directory is not writable.
+    """
     if not typed_path:
         return ""
     path = env.absolute(typed_path)
@@ -340,9 +345,9 @@ async def _has_image(image: str, platform: str, recorder: Recorder) -> bool:
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether an Engine API call took effect even though its response was lost.
+    """Finds out whether an API request took effect, when it was sent but no response arrived.
 
-    Handles the calls that ``docker run`` makes: pull, create, network connect and start.
+    Handles the requests that ``docker run`` makes: pull, create, network connect and start.
     """
     path = step.parsed
     if path.action == "start":

@@ -1,8 +1,8 @@
-"""The flags of ``docker run`` and ``docker create``.
+"""Defines the flags of ``docker run`` and ``docker create``.
 
 Forms and generated command lines list the flags in this order. Names, help, types and API versions come from docker/cli
-29 (``cli/command/container/opts.go``). dnet-tui always runs containers detached, so it ignores flags that concern the
-docker CLI's terminal.
+29 (``cli/command/container/opts.go``). dnet-tui always runs containers detached, so it ignores flags for attaching a
+terminal, such as ``--sig-proxy``.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ from backends.change.service.mounts import MOUNT
 def _flag(
     section: Section, name: str, type: ValueType, help: str, host: str = "", config: str = "", **more: Any
 ) -> Flag:
-    """Declares a flag that maps directly to the field ``host`` of ``HostConfig``, or ``config`` of the request body.
+    """Declares a ``docker run`` flag, and the field that it sets in the API request that creates the container.
 
-    ``run_compile.py`` handles the flags that have neither.
+    ``host`` names a field of ``HostConfig``, such as ``Memory``. ``config`` names a top-level field, such as ``User``.
+    If neither is given, the flag needs its own code in ``run_compile.py``.
     """
     return Flag(name, type, help, section, f"HostConfig.{host}" if host else config or None, **more)
 

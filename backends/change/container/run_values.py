@@ -18,7 +18,7 @@ from backends.change.service.ports import short_port
 from backends.change.service.references import parse_attachment, show_attachment
 from backends.change.spec import Spec
 
-#: The docker CLI accepts an empty value for both.
+#: Patterns for ``--mac-address`` and ``--device-cgroup-rule``. The docker CLI accepts an empty value for both.
 _MAC = r"\Z|[0-9a-fA-F]{2}(?:([:-])[0-9a-fA-F]{2})(?:\1[0-9a-fA-F]{2}){4}(?:(?:\1[0-9a-fA-F]{2}){2})?\Z"
 _RULE = r"\Z|[acb] ([0-9]+|\*):([0-9]+|\*) [rwm]{1,3}\Z"
 #: A CDI device name: ``nvidia.com/gpu=all``.
@@ -125,7 +125,9 @@ def _gpus(value: str) -> Spec:
 
 
 def _device_limit(key: str, read: Callable[[str], int], value: str) -> Spec:
-    """Parses a value such as ``/dev/sda:100`` into a path and a number."""
+    """Parses a per-device I/O limit. With the key ``Rate``, ``/dev/sda:100`` gives ``{"Path": "/dev/sda", "Rate":
+    100}``.
+    """
     path, _, text = value.partition(":")
     if not path or ":" not in value:
         raise BadValue(f"bad format: {value}")

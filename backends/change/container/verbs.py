@@ -1,6 +1,5 @@
-"""Registers each ``docker container`` subcommand with the functions that implement it.
-
-These validate the command, build its API calls, describe its effects and undo it.
+"""Registers each ``docker container`` subcommand with the functions that validate it, build its API requests, describe
+its effects and undo it.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ def _node(request: Request, snapshot: Snapshot) -> str | None:
 
 
 def _in(*states: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
-    """Returns a predicate that limits the completion of container names to containers in one of ``states``."""
+    """Returns a filter for tab completion that accepts only the names of containers in one of ``states``."""
 
     def matches(name: str, arguments: tuple[str, ...], snapshot: Snapshot) -> bool:
         container = find_container(snapshot, name)

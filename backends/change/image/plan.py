@@ -1,5 +1,5 @@
-"""Describes what each ``docker image`` command will do (what uses the image, how much space is freed) and how to undo
-it.
+"""Describes what each ``docker image`` command will do, such as how much space it frees, and builds the command that
+undoes it.
 """
 
 from __future__ import annotations
@@ -40,7 +40,9 @@ from backends.state.wording import listing, plural, size
 
 
 def on_node(snapshot: Snapshot) -> str:
-    """Returns `` on NODE``, to append to a command's title. Empty unless the swarm has several nodes."""
+    """Returns a suffix such as ``" on worker-1"`` for a title such as ``Pull nginx``. Returns an empty string unless
+    the swarm has several nodes.
+    """
     return f" on {snapshot.node_name(snapshot.node_id)}" if len(snapshot.nodes) > 1 else ""
 
 
@@ -82,7 +84,7 @@ def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
     before = find_image(snapshot, request.target)
     source = find_image(snapshot, request.source)
     if before is None and source is not None and all("@" in name for name in source.tags):
-        return Undo(note="none: removing its only tag could remove the image")
+        return Undo(note="none: removing the image's only tag could remove the image")
     if before is None:
         return Undo(ImageRemove(names=(with_tag(request.target),)))
     return Undo(ImageTag(source=before.image_id, target=with_tag(request.target)))
@@ -91,7 +93,8 @@ def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
 def _variants(request: ImageRemove, snapshot: Snapshot) -> str:
     """Returns the ``--platform`` values of ``docker rmi`` as text, such as ``linux/amd64 and linux/arm64``.
 
-    Empty for the classic image store, which has one platform per image and always removes the whole image.
+    Returns an empty string unless the engine uses the containerd image store. The classic image store has one platform
+    per image, so it always removes the whole image.
     """
     return listing(request.platforms) if uses_containerd(snapshot) else ""
 
@@ -102,7 +105,7 @@ def _removal(request: ImageRemove, snapshot: Snapshot) -> ImageRemoval:
 
 
 def _losing_names(removal: ImageRemoval, snapshot: Snapshot) -> list[Image]:
-    """Returns the images that ``removal`` untags but does not delete."""
+    """Returns the images that a ``docker rmi`` command would untag but not delete."""
     return [
         image
         for image in own_images(snapshot)
@@ -188,7 +191,7 @@ async def read_platforms(
     """Looks up which platforms are stored for each image named in ``docker rmi --platform``.
 
     Each image is inspected, because the engine's image list omits platforms. Returns the unchanged request, and a copy
-    of ``snapshot`` that includes the platforms.
+    of the cluster state ``snapshot`` that includes the platforms.
     """
     images = dict(snapshot.images)
     for image in _named_images(request, snapshot).values() if _variants(request, snapshot) else ():
@@ -235,7 +238,7 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
     elif not variants and len(request.platforms) > 1:
         yield error("multiple platforms are not supported by the classic image store", "platform", "specify one")
     if variants:
-        # The engine would remove the platforms before the missing one, and then fail.
+        # If a platform is missing, the engine would still remove those listed before it, and only then fail.
         for text, image in _named_images(request, snapshot).items():
             present = image.platforms
             if present is not None and (missing := [p for p in request.platforms if platform_name(p) not in present]):

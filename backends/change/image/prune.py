@@ -23,8 +23,10 @@ from backends.model import Image, Snapshot
 from backends.state.wording import listing
 
 ServiceImages = Mapping[str, Sequence[tuple[str, bool]]]
-"""Maps an image's tag, digest or short ID to the services that use the image, as (service name, is previous) pairs. The
-second item is true if the image is in the service's ``PreviousSpec``, which a rollback restores.
+"""Maps an image's tag, digest or short ID to the services that use the image.
+
+Each service is a (name, ``previous``) pair. ``previous`` is true if the image is in the service's ``PreviousSpec``,
+that is, if a rollback would need it.
 """
 
 _ID = re.compile(r"(?:sha256:)?([0-9a-f]{12,64})")
@@ -32,14 +34,16 @@ _ID = re.compile(r"(?:sha256:)?([0-9a-f]{12,64})")
 
 @dataclass(frozen=True, slots=True)
 class ImagePruning:
-    """The effect of an image prune on one node."""
+    """The images that ``docker image prune`` would remove and keep on one node."""
 
     removed: tuple[Image, ...]
     """The images to remove: children before their parents, otherwise largest first."""
     references: tuple[str, ...]
-    """The tags, digests and image IDs to delete, in order."""
+    """The tags, digests and image IDs to pass to ``DELETE /images/…``, in order."""
     kept: tuple[tuple[Image, str], ...]
-    """Unused images that the flags select but that must be kept, each with the reason."""
+    """The images that match the prune's flags but must be kept, each with the reason, such as ``a rollback of web needs
+    it``.
+    """
 
 
 def service_images(snapshot: Snapshot) -> ServiceImages:
@@ -53,9 +57,11 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns the tag and short hash of an image reference, for matching images to the services that use them.
+    """Returns the lookup keys for an image reference: its ``name:tag``, and the first 12 hex digits of its digest or
+    ID.
 
-    Digests and image IDs are treated alike, because containerd uses digests as IDs.
+    The keys are used to find the services that use an image. Digests and image IDs are treated alike, because the
+    containerd image store uses digests as IDs.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -63,7 +69,7 @@ def _keys(reference: str) -> set[str]:
 
 
 def reason_to_keep(image: Image, specs: ServiceImages) -> str:
-    """Returns why a prune must keep an image although no container uses it; empty if it can be removed.
+    """Returns why an image that no container uses must not be pruned; empty if it can be removed.
 
     An image is kept if a service refers to it, or would need it for a rollback.
     """
@@ -120,9 +126,10 @@ def _mounted(snapshot: Snapshot, store: ImageStore) -> set[str]:
 
 
 def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """Returns whether ``image prune`` should also remove an image's untagged parents.
+    """Returns whether ``image prune`` should also remove the untagged parent images of each image that it removes.
 
-    With the containerd image store, parents must match ``--filter`` too, which dnet-tui cannot check.
+    This is false if ``--filter`` is used with the containerd image store. Docker then removes only parents that match
+    the filter too, and dnet-tui cannot check whether they do.
     """
     return not (request.filters and uses_containerd(snapshot))
 
@@ -140,7 +147,7 @@ def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
 
 
 def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """Returns whether only the engine can tell which images match the prune's filters.
+    """Returns whether the engine must be queried to find the images that match ``docker image prune --filter``.
 
     This is the case for the ``until`` filter when the engine uses the containerd image store.
     """
@@ -152,7 +159,8 @@ async def fetch_inputs(
 ) -> tuple[ImagePrune, Snapshot]:
     """Fetches the data needed to work out which images ``docker image prune`` will delete.
 
-    To protect an image that Docker reports as too new for ``--filter until=…``, it clears the image's ``created`` time.
+    With the containerd image store, it also asks the engine which images match ``--filter until=…``. In the returned
+    snapshot, all other images have ``created=None``, so that the filter does not select them.
     """
     request, snapshot = await pruning.fetch_inputs(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

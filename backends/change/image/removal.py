@@ -22,22 +22,26 @@ class ImageRemoval:
     """The predicted result of running ``docker rmi`` on one or more images."""
 
     untagged: tuple[str, ...]
-    """The tags that are removed, in the format of ``Image.tags``."""
+    """The tags that would be removed, such as ``nginx:1.27``."""
     deleted: tuple[Image, ...]
-    """Deleted images. Intermediate images are not in any snapshot, so they have only an ID and a node."""
+    """The images that would be deleted. Intermediate (untagged parent) images are not in the engine's image list, so
+    only their ID and node are filled in.
+    """
     refused: Mapping[str, str]
     """Maps each image reference that the engine would refuse to remove to the reason, such as ``is used by web.1``."""
     kept: Mapping[str, str]
-    """Maps image ID to the reason why the image is kept although its last name is removed."""
+    """The images that would lose their last tag but not be deleted. Maps each image's ID to the reason, such as ``is
+    used by web.1``.
+    """
 
 
 def image_removal(
     references: Sequence[str], snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True
 ) -> ImageRemoval:
-    """Predicts the effect of running ``docker rmi`` for each image in ``references``.
+    """Predicts the effect of running ``docker rmi`` with the images in ``references``, on the node that dnet-tui is
+    connected to.
 
-    The prediction is for the node that ``snapshot`` was taken from. As with ``docker rmi``, an image that cannot be
-    removed does not stop the remaining ones from being removed.
+    As with ``docker rmi``, an image that cannot be removed does not stop the remaining ones from being removed.
     """
     store = ImageStore(snapshot, force=force, prune_parents=prune_parents)
     refused = {reference: reason for reference in references if (reason := store.remove(reference))}
@@ -45,7 +49,7 @@ def image_removal(
 
 
 def can_be_pulled(image: Image, snapshot: Snapshot) -> bool:
-    """Returns true only if there is evidence that a registry has, or had, this image."""
+    """Returns whether the image is known to come from a registry, so that it can probably be pulled again."""
     return bool(registry_digests(image, snapshot))
 
 
@@ -69,7 +73,7 @@ def pull_reference(image: Image, snapshot: Snapshot) -> str:
 
 
 def own_images(snapshot: Snapshot) -> list[Image]:
-    """Returns the images stored on the node that dnet-tui is talking to, rather than in the whole swarm."""
+    """Returns the images stored on the node that dnet-tui is connected to, omitting those on other nodes."""
     return [image for image in snapshot.images.values() if image.node_id in ("", snapshot.node_id)]
 
 
@@ -78,9 +82,8 @@ def uses_containerd(snapshot: Snapshot) -> bool:
 
 
 def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
-    """Returns the names of the containers that use an image or volume, as (running, stopped).
-
-    Each of the two is a comma-separated string.
+    """Returns two strings for display: the names of the running containers that use an image or volume, and the names
+    of the stopped ones.
     """
     index = relations(snapshot)
     if isinstance(resource, Image):
@@ -94,12 +97,15 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
         name = index.task_name(task) if task is not None else unnamed
         (running if container.state in RUNNING else stopped).append(name or container.id[:12])
     if not running and isinstance(resource, Image) and _is_borrowed(resource, snapshot):
-        running.append("the relay service (:unlink ends it)")
+        running.append("dnet-tui's relay service (:unlink removes it)")
     return listing(running), listing(stopped)
 
 
 def _is_borrowed(image: Image, snapshot: Snapshot) -> bool:
-    """Returns whether the task of a relay service, whose container is not listed, runs ``image``."""
+    """Returns whether ``image`` is in use by the temporary service that dnet-tui starts to reach nodes without SSH.
+
+    This needs its own check, because dnet-tui hides that service's containers from its container list.
+    """
     borrowed = [relay.image for relay in snapshot.relays.values() if relay.node_id == image.node_id]
     return any(
         (_digest(name) or name) in (image.image_id, *map(_digest, image.digests))
@@ -136,7 +142,8 @@ class ImageStore:
                 self._parents[child] = parent
                 self._children.setdefault(parent, set()).add(child)
                 self._images.setdefault(parent, Image(image_id=parent, node_id=image.node_id))
-        #: The references that each image still has. The digests of the containerd store are derived, not stored.
+        #: The tags and digests that each image still has, by image ID. The containerd image store derives an image's
+        #: digests instead of storing them, so they are left out.
         self.names = {
             id: [*image.tags, *(() if self._containerd else image.digests)] for id, image in self._images.items()
         }
@@ -145,8 +152,8 @@ class ImageStore:
         self.kept: dict[str, str] = {}
 
     def remove(self, reference: str) -> str:
-        """Simulates removing an image by name or ID. Returns why the engine would refuse, or an empty string on
-        success.
+        """Simulates ``docker rmi`` for one image name or ID. Returns the reason why the engine would refuse, or an
+        empty string if it would succeed.
         """
         image_id, name = self.resolve(reference)
         if not image_id:
@@ -224,7 +231,9 @@ class ImageStore:
 
     @staticmethod
     def _same_references(name: str, names: Sequence[str]) -> list[str]:
-        """Returns the image references in ``names`` that the containerd image store removes together with ``name``."""
+        """Returns which of an image's tags and digests (``names``) disappear when ``docker rmi NAME`` is run on an
+        engine with the containerd image store.
+        """
         siblings = [other for other in names if repository(other) == repository(name)]
         if not _tag(name) or all(_tag(other) in ("", _tag(name)) for other in siblings):
             return siblings

@@ -1,4 +1,6 @@
-"""Flags and API calls of ``docker image pull``, ``rm``, ``tag`` and ``prune``, and of ``builder prune``."""
+"""Defines the flags of ``docker image pull``, ``rm``, ``tag`` and ``prune`` and of ``docker builder prune``, and builds
+their API requests.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +93,7 @@ class ImagePrune(Prune):
         return (label.partition("=")[0],) if applies else ()
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
-        # The CLI sends its own value, and the engine rejects a contradicting one.
+        # The docker CLI derives a ``dangling`` filter from --all. The engine rejects a second one that contradicts it.
         opposite = ("1", "true") if self.options.flag("all") else ("0", "false")
         for value in self.filters.get("dangling", ()):
             if value in opposite:
@@ -104,7 +106,7 @@ class ImagePrune(Prune):
 
 
 async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
-    """The request includes the registry credentials."""
+    """Queues the API request for ``docker pull`` in ``recorder``, with the registry credentials, without sending it."""
     if problem := reference_error(request.name):
         raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)

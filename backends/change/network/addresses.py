@@ -16,7 +16,9 @@ _MAX_SCAN = 65_536
 
 @dataclass(frozen=True, slots=True)
 class AddressChoice:
-    """An IP address offered as a completion, with a description such as ``next free`` or its current owner."""
+    """An IP address offered for tab completion, with a description such as ``next free`` or the name of the container
+    that uses it.
+    """
 
     address: str
     description: str
@@ -28,7 +30,9 @@ def subnets_of(network: Network, version: int) -> tuple[Subnet, ...]:
 
 
 def holders_of_addresses(network: Network, snapshot: Snapshot) -> Mapping[str, str]:
-    """Maps each address in use to a description of its owner, such as ``webapp1.3 on worker-2`` or ``the gateway``."""
+    """Maps each IP address in use on a network to a description of what uses it, such as ``web.3 on worker-2`` or ``the
+    gateway``.
+    """
     index = relations(snapshot)
     holders: dict[str, str] = {}
     for config in network.ipam.configs:
@@ -96,7 +100,9 @@ def reserved_kind(address: object, subnet: Subnet) -> str:
 
 
 def free_addresses(network: Network, snapshot: Snapshot, version: int, count: int) -> tuple[str, ...]:
-    """Returns up to ``count`` free addresses, in order."""
+    """Returns the first ``count`` unused IP addresses of ``network``, or fewer if not enough are found. ``version`` is
+    4 or 6.
+    """
     held = holders_of_addresses(network, snapshot)
     addresses: list[str] = []
     for subnet, pool in _pools(network, version):
@@ -110,10 +116,11 @@ def free_addresses(network: Network, snapshot: Snapshot, version: int, count: in
 
 
 def far_address(network: Network, snapshot: Snapshot) -> str:
-    """Returns a free IPv4 address that the engine is unlikely to allocate soon.
+    """Returns a free IPv4 address that Docker is unlikely to assign automatically soon, and so is suitable as a static
+    address.
 
-    The engine allocates from the start of the network's address range, so this picks an address about 80% of the way
-    through. Returns an empty string if none is found there.
+    Docker assigns addresses from the start of the network's range, so this picks one about 80% of the way through the
+    range. Returns an empty string if none is free there.
     """
     held = holders_of_addresses(network, snapshot)
     for subnet, pool in _pools(network, 4):
@@ -153,7 +160,10 @@ def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) 
 
 
 def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:
-    """Returns (problem, hint) if the address is not valid for the network, otherwise two empty strings."""
+    """Validates the IP address ``text`` as a static address on ``network``.
+
+    Returns (error message, suggested fix), or two empty strings if the address is valid.
+    """
     own = subnets_of(network, version)
     hint = f"use an IPv{version} address in {listing([str(s) for s in own])}" if own else f"use an IPv{version} address"
     address = read_address(text)
@@ -164,7 +174,7 @@ def address_problem(text: str, version: int, network: Network) -> tuple[str, str
     if not own and network.subnets:
         return f"{network.name} has no IPv{version} subnet.", "leave it empty"
     if own and not any(address in subnet for subnet in own):
-        return f"{text} is not in {listing([str(s) for s in own])}.", f"an address in {own[0]}"
+        return f"{text} is not in {listing([str(s) for s in own])}.", f"use an address in {own[0]}"
     ends = (f"{text} is the {end} address of {subnet}." for subnet in own if (end := reserved_kind(address, subnet)))
     return next(((message, hint) for message in ends), ("", ""))
 

@@ -114,7 +114,7 @@ def _subnets(
     requested = request.list_values("subnet")
     if not requested and not options.flag("config-only") and not options.text("config-from"):
         if options.text("driver") in LAN_DRIVERS:
-            message = "Without a subnet, it gets addresses that do not belong to the parent interface's network."
+            message = "Without --subnet, containers get addresses outside the parent interface's network."
             yield warning(message, "subnet", "use the subnet of the parent's network")
         yield from _pool(overlay, swarm_scope, snapshot, used)
     for text in requested:
@@ -146,7 +146,9 @@ def _subnets(
 def _pool(
     overlay: bool, swarm_scope: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
-    """Checks that the address pools have a free subnet for a network created without ``--subnet``."""
+    """Reports an error if a network is created without ``--subnet`` and Docker's default address pools have no free
+    subnet left.
+    """
     if (swarm_scope and not overlay) or Kind.NETWORK not in snapshot.listed:
         return
     own = [t for t in used if t.network is None or overlay == t.network.is_swarm]
@@ -179,8 +181,8 @@ def _overlapped(
         same = f"{subnet} overlaps {other.subnet} of {other.used_by}"
         if other.network is None:
             if parent and other.interface == parent:
-                continue  # macvlan and ipvlan are on the network of their parent
-            # A bridge is local to this node, where its route replaces the existing one.
+                continue  # a macvlan or ipvlan network is meant to share its parent interface's subnet
+            # A bridge network exists only on this node, so it overrides the existing route only here.
             affects_swarm = overlay or any(route.node_id == snapshot.node_id for route in other.routes)
             if affects_swarm and _holds_nodes(other, snapshot):
                 yield error(f"{same}: nodes would lose contact with each other.", "subnet", offered)
@@ -210,17 +212,20 @@ def parent_of(request: NetworkCreate) -> str:
 def suggest_subnets(
     subnet: Subnet | None, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet], overlay: bool
 ) -> tuple[str, ...]:
-    """Suggests free subnets of the same size as ``subnet``, nearest first. If ``subnet`` is ``None``, suggests the next
-    free subnets in the address pools.
+    """Suggests up to three free subnets to use instead of ``subnet``, searching the addresses around it and Docker's
+    default address pools.
+
+    If ``subnet`` is ``None``, only the default address pools are searched.
     """
     among = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
     return subnets.free_subnets(used, among)
 
 
 def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Returns where to look for a free subnet to suggest instead of ``subnet``.
+    """Returns the address ranges in which to look for a free alternative to ``subnet``.
 
-    For example, ``("10.5.0.0/16", 24)`` means to look for a ``/24`` in ``10.5.0.0/16``.
+    Each range comes with a prefix length. For example, ``("10.5.0.0/16", 24)`` means to look for a ``/24`` in
+    ``10.5.0.0/16``.
     """
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)
@@ -233,7 +238,7 @@ def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[t
 
 def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
     if request.options.flag("config-only"):
-        return  # it may be for any driver
+        return  # a config-only network may be used with any driver
     driver_opts = mapping(request.options.values("opt"))
     known_options = options_of(driver)
     for key, value in driver_opts.items():
@@ -252,7 +257,7 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
             close = next((known.key for known in known_options if key and key.lower() in known.key), "")
             yield warning(message, "opt", f"did you mean {close}?" if close else f"such as {known_options[0].key}", key)
     if driver in LAN_DRIVERS and PARENT not in driver_opts and not request.options.text("config-from"):
-        message = "Without a parent interface, it cannot reach anything outside the node."
+        message = "Without a parent interface, containers on this network cannot reach anything outside the node."
         yield warning(message, "opt", f"set it, such as parent=eth0 for {driver}", PARENT)
 
 
@@ -392,7 +397,9 @@ def _names(container: Container, network: Network, snapshot: Snapshot) -> tuple[
 
 
 def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks that the container is connected to the network, and notes if that is its only network."""
+    """Checks ``docker network disconnect``: the container must be connected to the network. Adds a note if this is the
+    container's only network.
+    """
     network = find_network(snapshot, request.network)
     container = find_container(snapshot, request.container)
     for kind, name in ((Kind.NETWORK, request.network), (Kind.CONTAINER, request.container)):

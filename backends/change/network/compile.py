@@ -1,6 +1,6 @@
 """Converts ``docker network`` commands into the API calls that the docker CLI would send.
 
-Follows docker/cli ``cli/command/network``.
+Follows ``cli/command/network`` in the docker/cli repository.
 """
 
 from __future__ import annotations
@@ -63,7 +63,9 @@ def _ipam_configs(request: NetworkCreate) -> list[Spec]:
     for subnet in subnets:
         if any(_within(subnet, other) or _within(other, subnet) for other in configs):
             raise refuse(
-                "multiple overlapping subnet configuration is not supported", "subnet", "subnets that do not overlap"
+                "multiple overlapping subnet configuration is not supported",
+                "subnet",
+                "use subnets that do not overlap",
             )
         configs[subnet] = {"Subnet": subnet}
     _assign_to_subnets(configs, ranges, "IPRange", "ip-range", "range")
@@ -114,7 +116,10 @@ async def create(request: NetworkCreate, recorder: Recorder, env: CommandEnviron
 
 
 async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """As with the docker CLI, the request includes all endpoint fields, even empty ones."""
+    """Queues the API request for ``docker network connect`` in ``recorder``, without sending it.
+
+    Like the docker CLI, it includes all endpoint fields in the request, even empty ones.
+    """
     options = request.options
     addresses: Spec = {}
     assign(addresses, "IPv4Address", options.text("ip"))
@@ -160,7 +165,10 @@ def _membership(request: NetworkConnect | NetworkDisconnect, recorder: Recorder,
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether a network connect or disconnect call took effect, after its response was lost."""
+    """Finds out whether a network connect or disconnect request took effect, by inspecting the container.
+
+    Used when the request was sent but no response arrived.
+    """
     _, _, network, action = map(unquote, step.path.split("/"))
     try:
         inspected = await engine.call("GET", f"/containers/{segment(str(nested(step.body, 'Container')))}/json")
@@ -189,10 +197,10 @@ async def disconnect(request: NetworkDisconnect, recorder: Recorder, env: Comman
 
 
 async def remove(request: NetworkRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker network rm``: queues its API requests in ``recorder`` without sending them.
+    """Queues the API requests for ``docker network rm`` in ``recorder``, without sending the deletions.
 
-    Each network is inspected first, to match the docker CLI. The CLI does that to warn before removing the ingress
-    network.
+    Each network is inspected first, only so that the requests match the docker CLI's. (The CLI inspects a network so
+    that it can warn before removing the ingress network.)
     """
     for name in request.names:
         path = f"/networks/{name_segment('network', name)}"

@@ -1,7 +1,7 @@
-"""Known network driver options (``--opt``), with their purpose and accepted values.
+"""The known network driver options (``docker network create --opt``), with their purpose and accepted values.
 
-Taken from moby's ``libnetwork/drivers`` and ``netlabel``, and Docker's manual. Other options are still allowed: plugins
-have their own, and newer engines add more.
+Taken from moby's ``libnetwork/drivers`` and ``netlabel``, and from Docker's manual. Options that are not listed here
+are still allowed, because plugins have their own and newer engines add more.
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ _BRIDGE = "com.docker.network.bridge."
 class DriverOption:
     key: str
     accepts: str
-    """Describes the accepted values: ``true or false``, ``a number``, …."""
+    """Describes the accepted values for the user, such as ``true or false`` or ``an interface name``."""
     help: str
-    """The option's effect, as a sentence fragment."""
+    """A short description of the option for the user, such as ``maximum packet size``."""
     values: tuple[str, ...] = ()
-    """All accepted values, if there are only a few."""
+    """The accepted values if the option has a fixed set of them, such as ``("true", "false")``; otherwise empty."""
 
 
 def _choice(key: str, help: str, *values: str) -> DriverOption:
@@ -83,7 +83,7 @@ _ALIASES = MappingProxyType({"com.docker.network.mtu": MTU, "com.docker.network.
 
 
 def options_of(driver: str) -> tuple[DriverOption, ...]:
-    """Returns a driver's known options; empty for a plugin."""
+    """Returns the known ``--opt`` options of a built-in network driver; empty for any other driver."""
     return OPTIONS.get(driver, ())
 
 

@@ -55,11 +55,11 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
             *main,
         ]
         notes.append(f"Rolling back {names} later would unpublish these ports: you would have to publish them again.")
-    pausing = f", pause {plural(len(services), 'service')}" if services else ""
+    pausing = f", interrupt {plural(len(services), 'service')}" if services else ""
     versions = {node.engine_version for node in snapshot.nodes.values()} - {""}
     if len(versions) > 1:
         notes.append(
-            f"The nodes run engines {listing(sorted(versions))}: Docker recommends aligning the versions first."
+            f"The nodes run Docker {listing(sorted(versions))}: Docker recommends upgrading all to one version first."
         )
     summary = PlanSummary(
         f"Replace {old.name}{pausing}",

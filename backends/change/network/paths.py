@@ -1,7 +1,7 @@
-"""Predicts how joining or leaving a network affects a container.
+"""Predicts how connecting a container to a network, or disconnecting it, affects the container.
 
-It answers three questions. Which network will provide the container's default gateway? Which services and containers
-share the network with it? Which services use its name as a host name?
+This covers which network provides its default gateway, which services and containers can reach it, and which services
+refer to it by host name.
 """
 
 from __future__ import annotations
@@ -74,9 +74,10 @@ def referring_services(container: Container, network: Network, snapshot: Snapsho
 
 
 def describe_lost_peers(container: Container, network: Network, snapshot: Snapshot) -> str:
-    """Returns a warning about who loses access to ``container`` if it is disconnected from ``network``.
+    """Returns a warning that names the services and containers that could no longer reach ``container`` if it were
+    disconnected from ``network``.
 
-    The warning also names the services and containers that can still reach it over another network.
+    The warning also names those that could still reach it over another network.
     """
     index = relations(snapshot)
     rest = [n for n in snapshot.networks.values() if n.id != network.id and index.attachment(container, n) is not None]
@@ -98,9 +99,10 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
 
 
 def disconnect_facts(container: Container, network: Network, snapshot: Snapshot) -> list[tuple[str, str]]:
-    """Returns the (label, text) rows shown before a container is disconnected from a network.
+    """Returns (label, text) rows for the confirmation dialog of ``docker network disconnect``.
 
-    They give the container's default gateway afterwards, and the services whose environment refers to it.
+    One row says which network will provide the container's default gateway. The other lists the services whose
+    environment variables contain the container's host name.
     """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
@@ -114,4 +116,4 @@ def disconnect_facts(container: Container, network: Network, snapshot: Snapshot)
         gateway = f"becomes {after}" if after else "none left"
     if users := referring_services(container, network, snapshot):
         return [("gateway", gateway), ("used by", f"{listing(users, 3)} (in environment variables)")]
-    return [("gateway", gateway), ("used by", "no service (none names it in environment variables)")]
+    return [("gateway", gateway), ("used by", "no service refers to it in its environment variables")]

@@ -31,7 +31,7 @@ from backends.state.wording import listing, plural
 
 def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     if request.options.flag("config-only"):
-        message = "Holds this node's settings, from which a swarm-scoped network can be created."
+        message = "Stores this node's settings for a swarm-scoped network that you create with --config-from."
         return PlanSummary(f"Create config-only network {request.name}", (message,))
     driver = request.options.text("driver", "bridge")
     lines = [f"{driver}: {DRIVERS[driver]}."] if driver in DRIVERS else []
@@ -51,9 +51,10 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot as it would be after ``docker network create``.
+    """Returns a copy of the cluster state ``snapshot`` with the network that ``docker network create`` would add.
 
-    When several commands are entered together, the later ones are checked against this snapshot.
+    When several commands are entered together, the later ones are validated against this copy, so they can use the new
+    network.
     """
     options = request.options
     driver, scope = options.text("driver", "bridge"), options.text("scope", "local")
@@ -72,7 +73,7 @@ def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
 
 
 def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot as it would be after ``network rm``.
+    """Returns a copy of the cluster state ``snapshot`` without the networks that ``docker network rm`` would remove.
 
     If several nodes have a network with the given name, only the one on ``request.node`` is removed.
     """
@@ -162,16 +163,18 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def _used(users: Users) -> str:
-    """Returns a phrase that names a network's services and standalone containers: ``is used by web and db``."""
+    """Returns a phrase such as ``is used by web and db``, which names the services and standalone containers on a
+    network.
+    """
     names = [service.name for service in users.services] + [c.name for c in users.containers if not c.service_id]
     return f"is used by {listing(names)}" if names else "is used"
 
 
 def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
-    """Returns the networks that ``docker network prune`` removes.
+    """Returns the networks that dnet-tui's ``network prune`` would remove.
 
-    It considers the user-defined networks of the swarm and of the connected engine. Of these, it removes those that
-    match the filters and are unused. A stopped container still counts as using its networks.
+    These are the unused user-defined networks that match the filters, and are either swarm-scoped or on the connected
+    node. A stopped container still counts as using its networks.
     """
     unused = (n for n in user_defined_networks(snapshot, ("", snapshot.node_id)) if reason_to_keep(n, snapshot) is None)
     return tuple(sorted(filter(matcher(request, snapshot), unused), key=lambda network: network.name))

@@ -1,7 +1,8 @@
-"""Decides which networks a prune removes or keeps on each node, and why. Does no I/O.
+"""Decides which networks dnet-tui's ``network prune`` removes or keeps on each node, and why. Does no I/O.
 
-Docker's own ``network prune`` is not used. It removes networks that stopped containers still need, and networks that
-became unused after the user saw the preview. Instead, each network is checked and then removed by name on its own node.
+Docker's own prune API is not used, because it also removes networks that stopped containers still need, and networks
+that became unused after the user saw the preview. Instead, each network is checked and then removed by name on its own
+node.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class UnusedNetwork:
 
 @dataclass(frozen=True, slots=True)
 class KeptNetwork:
-    """A network, or a group of similar networks, that the prune keeps."""
+    """A row in the preview of ``network prune``: a network or group of networks that is not removed, and why."""
 
     name: str
     reason: str
@@ -45,7 +46,7 @@ class KeptNetwork:
 
 @dataclass(frozen=True, slots=True)
 class NetworkPruning:
-    """The networks that a prune removes and keeps."""
+    """The networks that ``network prune`` would remove, and those that it would keep."""
 
     unused: tuple[UnusedNetwork, ...] = ()
     kept: tuple[KeptNetwork, ...] = ()
@@ -70,9 +71,10 @@ def plan_pruning(
     label: str = "",
     allowed: Callable[[Network], bool] = lambda _: True,
 ) -> NetworkPruning:
-    """Works out which networks ``docker network prune`` would remove on the given nodes, and which it keeps.
+    """Works out which networks ``network prune`` would remove on the given nodes, and which it would keep.
 
-    ``older`` is a minimum age in seconds. ``missing`` holds (name, reason) for each node that could not be checked.
+    Only networks created at least ``older`` seconds ago are removed. ``missing`` holds (hostname, reason) for each node
+    that could not be checked.
     """
     unused: list[UnusedNetwork] = []
     swarm: list[Network] = []
@@ -101,7 +103,10 @@ def plan_pruning(
 
 
 def _missing(missing: Sequence[tuple[str, str]]) -> list[KeptNetwork]:
-    """Returns rows for the prune preview that list the nodes that could not be checked, one row per reason."""
+    """Returns rows for the preview of ``network prune`` that name the nodes whose networks could not be checked.
+
+    ``missing`` holds (hostname, reason) pairs. Nodes with the same reason share a row.
+    """
     reasons: dict[str, list[str]] = {}
     for name, reason in missing:
         reasons.setdefault(reason, []).append(name)
@@ -118,7 +123,7 @@ def _where(network: Network, snapshot: Snapshot) -> str:
 
 
 def reason_to_keep(network: Network, snapshot: Snapshot) -> KeptNetwork | None:
-    """Returns why a network must be kept, or ``None`` if it is unused."""
+    """Returns why ``network prune`` must keep a network, such as ``used by web``; ``None`` if it can be removed."""
     services, containers = users_of(network, snapshot)
     driver, node = network.driver, _where(network, snapshot)
     stopped = [c.name for c in containers if c.state not in RUNNING]
@@ -193,7 +198,9 @@ def _passes(network: Network, now: float, older: float, label: str) -> bool:
 
 
 def describe_freed(removed: Sequence[UnusedNetwork]) -> str:
-    """Describes what a prune frees: ``4 local subnets on 4 nodes and 1 swarm subnet``."""
+    """Describes the subnets that removing the networks would free, such as ``4 local subnets on 4 nodes and 1 swarm
+    subnet``.
+    """
     local = [g for g in removed if not g.network.is_swarm]
     swarm_scoped = [g for g in removed if g.network.is_swarm]
     parts = []

@@ -1,4 +1,7 @@
-"""Arguments and flags of the ``docker network`` commands. A network cannot be changed after creation."""
+"""Defines the arguments and flags of the ``docker network`` commands.
+
+There is no update command, because Docker cannot change a network after it is created.
+"""
 
 from __future__ import annotations
 

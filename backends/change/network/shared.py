@@ -39,7 +39,7 @@ class NodeAllocation:
 def upper_half(subnet: Subnet) -> Subnet:
     """Returns the upper half of a subnet, such as ``10.0.0.128/25`` for ``10.0.0.0/24``.
 
-    Containers on a macvlan or ipvlan network get their addresses from this half by default. Physical hosts on the same
+    dnet-tui suggests this half for the containers on a macvlan or ipvlan network, because physical hosts on the same
     subnet usually use the lower half.
     """
     halves: tuple[Subnet, ...] = tuple(subnet.subnets())
@@ -57,8 +57,8 @@ def split_pool(pool: Subnet, count: int) -> tuple[Subnet, ...]:
 def parent_interface(machine: NodeRoutes, address: str, subnet: Subnet | None) -> str:
     """Suggests a node's parent interface for a macvlan or ipvlan network.
 
-    Prefers the interface with an address in ``subnet``, then the one with the node's swarm ``address``, then that of
-    the default route.
+    The first choice is the interface with an address in ``subnet``. The second is the interface with ``address``, the
+    node's IP address in the swarm. The last is the interface of the default route.
     """
     fallback = ""
     for interface in machine.interfaces:
@@ -132,7 +132,7 @@ def shared_network(
         facts=(
             ("usage", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
             ("undo", f"in Networks, mark {name} and each node's {source}, then remove them together"),
-            *(("later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
+            *(("add later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
         ),
     )
     return AtomicSequence(
@@ -140,16 +140,16 @@ def shared_network(
     )
 
 
-#: A parent interface that no node has, so that a task on the manager is rejected instead of starting without
-#: connectivity.
+#: Flags of the dummy config-only network. Its parent interface does not exist, so a task on the manager is rejected
+#: instead of starting without connectivity.
 _PLACEHOLDER = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f"{PARENT}=left-out"]})
 
 
 def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
-    """Adds a step that creates a dummy config-only network on the manager, if Docker requires one.
+    """Adds a command that creates a dummy config-only network on the manager, if Docker requires one.
 
-    ``change`` must end with ``network create --config-from NAME``. Since Docker 28.1, that fails on a manager without
-    NAME, even if the manager will never use the network.
+    ``change`` is a list of commands that ends with ``network create --config-from NAME``. Since Docker 28.1, that
+    command fails if the manager has no network called NAME, even if the manager will never use the new network.
     """
     *configurations, network = change.parts
     if (

@@ -1,4 +1,4 @@
-"""Finds the subnets used by networks and routes, and the next free ones."""
+"""Finds the subnets that Docker networks and the nodes' routes already use, and free subnets for new networks."""
 
 from __future__ import annotations
 

@@ -37,23 +37,25 @@ class UsageKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NetworkUser:
-    """A service, task, container or other user of a network."""
+    """Something that uses a Docker network, such as a service, a task or a container."""
 
     kind: UsageKind
     name: str
     key: Key | None = None
-    """Identifies the service, container or other Docker object that uses the network; ``None`` if there is no such
-    object.
+    """Identifies the service, container or other Docker object that uses the network. ``None`` for stale endpoints and
+    load balancers, which are not Docker objects.
     """
     node_id: str = ""
     node: str = ""
-    """The node's hostname, or a count such as ``3 nodes`` if this entry stands for the network's load balancers on all
-    nodes.
+    """The hostname of the node. A network's load balancers share one entry, which has a count such as ``3 nodes``
+    instead.
     """
     address: str = ""
-    """IP address without prefix length; ``10.0.9.2 vip`` for a service."""
+    """The IP address on the network, for display: ``10.0.9.5`` for a container, ``10.0.9.2 vip`` for a service."""
     cost: str = ""
-    """The impact of disconnecting this object from the network; empty if it need not be disconnected."""
+    """Tells the user what happens if this object is disconnected from the network, such as ``2 tasks restart``. Empty
+    if the object does not have to be disconnected before the network is removed.
+    """
     line: str = ""
     """The docker command that disconnects this object from the network; empty if there is none."""
 
@@ -76,10 +78,10 @@ def summarize_users(users: Sequence[NetworkUser]) -> str:
 
 
 def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
-    """Returns ``snapshot`` as if dnet-tui were connected to the engine of node ``node_id``.
+    """Returns a copy of the cluster state ``snapshot`` as if dnet-tui were connected to the node ``node_id``.
 
-    This affects lookups by name. For example, every node has a network called ``bridge``. In the result, that name
-    finds the one on ``node_id``.
+    This affects lookups by name. For example, every node has a network called ``bridge``; in the copy, that name refers
+    to the one on ``node_id``.
     """
     if node_id in ("", snapshot.node_id) or snapshot.engine is None:
         return snapshot
@@ -94,7 +96,7 @@ def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
 
 
 def name_of(network: Network, snapshot: Snapshot) -> str:
-    """Returns the network's name, or its ID if the name could also refer to another network.
+    """Returns how to refer to a network in a docker command: by name, or by ID if the name is ambiguous.
 
     Local networks on different nodes can share a name without being ambiguous.
     """
@@ -162,8 +164,8 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
     for endpoint in network.endpoints:
         if endpoint.container_id in listed_ids and endpoint.container_id:
             continue
-        # The routing mesh has no container either, and disconnecting its sandbox would break the node's published
-        # ports.
+        # Load balancers and the routing mesh's sandbox have no container, but they are not stale: disconnecting the
+        # sandbox would break the node's published ports.
         if endpoint.container_id.endswith("-sbox") or (not endpoint.container_id and endpoint.name.startswith("lb-")):
             balancers.append(endpoint)
             continue

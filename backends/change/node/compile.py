@@ -29,9 +29,8 @@ async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironmen
 
 
 def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns the function that queues the API requests for ``node promote`` or ``node demote``.
-
-    ``role`` is ``manager`` to promote, or ``worker`` to demote.
+    """Returns a function that builds the API requests for ``docker node promote`` (if ``role`` is ``manager``) or
+    ``docker node demote`` (if it is ``worker``).
     """
 
     async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:

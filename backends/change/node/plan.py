@@ -160,7 +160,10 @@ def quorum_refusal(change: QuorumChange) -> PlanRefusal | None:
 
 
 def _display_names(names: Sequence[str], snapshot: Snapshot) -> str:
-    """Returns the nodes' hostnames as text for a message. ``names`` may also hold node IDs and ``self``."""
+    """Returns the hostnames of nodes as text for a message, such as ``w1 and w2``.
+
+    Each entry of ``names`` is a hostname, a node ID or the word ``self``, as typed in a ``docker node`` command.
+    """
     nodes = [find_node(snapshot, name) for name in names]
     return listing([node.name if node is not None else name for node, name in zip(nodes, names, strict=True)])
 
@@ -192,10 +195,10 @@ def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Un
 
 
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot as it will be after ``docker node update`` drains or pauses a node.
+    """Returns a copy of the cluster state ``snapshot`` in which the node is drained or paused, if ``docker node
+    update`` would do that. Otherwise returns ``snapshot`` unchanged.
 
-    When several commands are entered together, the later ones are validated against this predicted snapshot. For node
-    updates that neither drain nor pause, returns ``snapshot`` unchanged.
+    When several commands are entered together, the later ones are validated against the result.
     """
     value, node = request.options.text("availability").lower(), find_node(snapshot, request.name)
     if node is None or value not in ("drain", "pause"):

@@ -23,7 +23,7 @@ def _updated(request: NodeUpdate, compiled: Compiled) -> str:
 
 
 def _with_role(role: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
-    """Returns a predicate that limits the completion of node names to nodes with ``role``."""
+    """Returns a filter for tab completion that accepts only the names of nodes with ``role``."""
     return lambda name, _, snapshot: any(
         node.role == role for node in snapshot.nodes.values() if name in (node.hostname, node.id)
     )

@@ -24,9 +24,10 @@ _RESOURCES = (
 
 
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot without the given tasks, to simulate scheduling after they have stopped.
+    """Returns a copy of the cluster state without the given tasks, to simulate scheduling after they have stopped.
 
-    ``listed`` tells ``placement`` that all tasks are loaded. That is true of every task that reserves resources.
+    The copy is marked as having a complete task list; otherwise the scheduling checks would report "unknown". That is
+    safe because all tasks that reserve resources have been fetched.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -45,9 +46,10 @@ def is_too_small(node: Node, resources: Resources) -> bool:
 
 
 def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Service, int, set[str]]]:
-    """Finds the services whose pending tasks could start once the tasks in ``ended`` have stopped.
+    """Finds the services whose pending tasks could start once the tasks with the IDs in ``ended`` have stopped and
+    freed their resources.
 
-    Yields (service, number of pending tasks, IDs of the nodes that would have room).
+    Yields (service, number of pending tasks, IDs of the nodes that could then run them).
     """
     waiting: dict[str, list[str]] = {}
     for task in snapshot.tasks.values():
@@ -65,17 +67,18 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Adds warnings to a service update's predicted ``effects`` if its new tasks may not fit on any node.
+    """Adjusts the predicted ``effects`` of a service update for new tasks that may not fit on any node.
 
-    ``service`` must already have the new spec.
+    With ``stop-first``, such a task stays pending after the old one has stopped. With ``start-first``, the update
+    stalls. ``service`` must already have the new spec.
     """
     start_first = any(map(_starts_first, effects))
-    # With stop-first, nothing is lost where a pending task follows a pending one.
+    # With stop-first, tasks that are already pending are ignored: replacing one with another pending task is harmless.
     placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_resources or start_first}
     replaced = [e.id for e in effects if e.action in _REPLACED and e.id in placed and not e.note]
     if not replaced or not snapshot.nodes:
         return list(effects)
-    # A scale-down frees room in either order, and so does a task that is being stopped.
+    # Tasks that a scale-down removes, or that are already stopping, free their resources with either update order.
     freed = {effect.id for effect in effects if effect.action is Action.STOP and not (start_first and effect.delayed)}
     freed |= {id for id, task in placed.items() if task.desired_state != "running"}
     freed |= set() if start_first else set(replaced)
@@ -101,7 +104,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
         more = capacity(service, uncontested).more
         added = sum(effect.count for effect in effects if effect.action is Action.START)
         needed = len(replaced)
-        if start_first:  # one free place is enough as long as each old task that stops makes room for the next
+        if start_first:  # room for one task is enough, if each old task that stops makes room for the next new one
             needed = min(needed, 1 + sum(not _makes_room(placed[id], service, uncontested) for id in replaced))
         if more is not None and more - added < needed:
             doubtful = replaced[max(0, more - added) :]
@@ -120,7 +123,10 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Yields a warning for each task that may be stopped while no node has room for its replacement."""
+    """Yields a "may stay pending" prediction for each task replacement in ``effects`` that stops the old task first.
+
+    ``reason`` tells the user why no node may have enough capacity for the new task.
+    """
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
             yield replace(effect, action=Action.EVICT, certain=False, note=reason)
@@ -145,9 +151,9 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields warnings about new tasks that may stay pending because the nodes lack room for all of them.
+    """Predicts which of a docker command's new tasks may stay pending because the nodes cannot fit all of them at once.
 
-    ``services`` and the nodes in ``snapshot`` must already include the planned change.
+    ``services`` and the nodes in ``snapshot`` must already include the command's changes.
     """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -184,16 +190,17 @@ def contended(
 
 
 def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
-    """Returns how much CPU or memory can go to other services before ``count`` new tasks may no longer fit.
+    """Returns how much CPU or memory other services can reserve while still leaving room for ``count`` new tasks of
+    ``service``, in the worst case.
 
-    ``free`` is the unreserved amount on each node. ``wanted`` is the reservation of one task.
+    ``free`` is the unreserved amount on each node. ``wanted`` is the amount that one new task reserves.
     """
     if not wanted or not free:
         return float("inf")
     if service.mode.is_global:
         return min(free) - wanted
     surplus = max(0, sum(amount // wanted for amount in free) - count)
-    # In the worst case, a node loses room for its first task once its remainder is used up, and for each further task
-    # with one whole reservation.
+    # A node fits one task fewer as soon as other services reserve more than ``amount % wanted`` on it, and another one
+    # fewer for each further ``wanted``. The worst case starts with the nodes that have the smallest remainders.
     remainders = sorted(amount % wanted for amount in free)[: surplus + 1]
     return sum(remainders) + (surplus + 1 - len(remainders)) * wanted

@@ -34,7 +34,7 @@ async def created(name: str, body: Spec, inspector: Inspector) -> list[Predicted
 def action_effects(
     act: str, params: Mapping[str, str], body: Spec, details: Spec, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields the predicted effects of an action on an existing container.
+    """Yields the predicted effects of an API request that starts, stops, changes or removes an existing container.
 
     ``act`` is the last segment of ``POST /containers/ID/…``, such as ``stop``, or ``remove`` for a ``DELETE``.
     ``details`` is the container's ``docker inspect`` output.

@@ -23,7 +23,7 @@ _MAX_START_TIME = 600.0
 
 @dataclass(frozen=True, slots=True)
 class DisplacedTasks:
-    """The tasks of one service on a drained node."""
+    """The tasks of one service that must leave a node when it is drained, and what will happen to them."""
 
     service: Service
     tasks: tuple[Task, ...]
@@ -32,7 +32,7 @@ class DisplacedTasks:
     stop_only: bool = False
     """True if the tasks stop without replacement, because the service is global or never restarts tasks."""
     pending_reason: str = ""
-    """The reason why no other node can run the tasks."""
+    """Why no other node can run the tasks, so that they would stay pending; empty if some node can."""
     outage: str = ""
     """Describes the service's downtime during the drain, such as ``it is down until the new task runs``; empty if the
     service keeps running on other nodes.
@@ -48,13 +48,15 @@ class DisplacedTasks:
     binds: tuple[str, ...] = ()
     """Host directories that the tasks bind-mount."""
     ports: tuple[str, ...] = ()
-    """Host-mode ports that move to another node."""
+    """The service's host-mode published ports, such as ``8080/tcp``. They move to another node with the tasks."""
     unknown: str = ""
-    """The cluster (CSI) volumes that the tasks need, as text for a warning. It is unknown which nodes can mount these
-    volumes, so the tasks may stay pending.
+    """Names the cluster (CSI) volumes that the tasks need, for use in a warning; empty if they need none. dnet-tui
+    cannot tell which nodes can mount such volumes, so it warns that the tasks may stay pending.
     """
     failing: bool = False
-    """True if the service's newest tasks failed, which makes ``start_time`` useless as an estimate."""
+    """True if tasks of the service failed recently. A new task may then fail too, so its start time cannot be
+    estimated.
+    """
 
     @property
     def leaves_data(self) -> bool:
@@ -67,7 +69,10 @@ class DisplacedTasks:
 
     @property
     def downtime(self) -> str:
-        """The estimated downtime: ``none``, ``~ 8 s``, ``unknown`` or ``until scheduled``; ``-`` if no task moves."""
+        """The service's estimated downtime during the drain, as text for a table cell, such as ``none`` or ``~ 8 s``.
+
+        It is ``-`` if the tasks stop without being replaced.
+        """
         if self.stop_only:
             return "-"
         if self.other_tasks:
@@ -91,11 +96,13 @@ class Drain:
     memory: int = 0
     """Bytes of memory reserved by the tasks that move."""
     free: int = 0
-    """Bytes of unreserved memory on the nodes that could run some of the moving tasks."""
+    """Total bytes of unreserved memory on the nodes that the drained node's tasks could move to."""
     full_networks: tuple[str, ...] = ()
-    """Networks without enough free addresses for the tasks that move."""
+    """Names of the overlay networks that have too few free IP addresses for the tasks that the drain moves."""
     linked: tuple[str, ...] = ()
-    """Names of the nodes that a relay service serves; the drain stops its task."""
+    """Names of the drained nodes that dnet-tui reaches through its own temporary swarm service instead of SSH. The
+    drain stops that service's task too, so dnet-tui loses access to these nodes.
+    """
 
     @property
     def message(self) -> str:
@@ -145,10 +152,10 @@ class Drain:
             yield "Tasks are not loaded yet: it is unknown which ones move."
 
     def facts(self) -> Iterator[tuple[str, str]]:
-        """Yields (label, text) rows for the confirmation of a node drain.
+        """Yields (label, text) rows for the dialog that confirms a node drain.
 
-        They say whether there is enough memory and enough IP addresses for the tasks that move, and which standalone
-        containers stay on the node.
+        The rows say whether there is enough memory and enough IP addresses for the tasks that move, which standalone
+        containers keep running, and whether dnet-tui loses access to the node.
         """
         if any(not moved.stop_only for moved in self.moved):
             if self.memory:
@@ -160,7 +167,7 @@ class Drain:
         if self.standalone:
             yield "stays", f"{listing(self.standalone)}: standalone, keeps running"
         if self.linked:
-            yield "link", f"the relay service to {listing(self.linked)} ends"
+            yield "relay", f"dnet-tui loses access to {listing(self.linked)}: its relay task stops"
 
     @property
     def leaves_data(self) -> bool:
@@ -185,7 +192,7 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
         if tasks
     ]
     standalone = [c.name for id in ids for c in index.containers_on(id) if not c.service_id and c.state == "running"]
-    # Stranded tasks first, then those that leave data behind.
+    # Tasks that no other node can run come first, then those that leave data behind.
     moved.sort(key=lambda m: (not m.stranded, not m.leaves_data, bool(m.stop_only), m.service.name))
     moving = [m for m in moved if not m.stop_only]
     memory = sum(m.service.resources.reserve_memory * len(m.tasks) for m in moving)
@@ -218,7 +225,7 @@ def _free(node: Node, snapshot: Snapshot) -> int:
 
 
 def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
-    """Simulates draining the nodes ``ids``: returns a snapshot in which they are drained and have no tasks."""
+    """Returns a copy of the cluster state in which the nodes with the given ``ids`` are drained and have no tasks."""
     nodes = {
         id: msgspec.structs.replace(node, availability="drain") if id in ids else node
         for id, node in snapshot.nodes.items()

@@ -22,7 +22,9 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Adds a warning to the predicted ``effects`` if a task may start on a node without its volume's data."""
+    """Returns the predicted ``effects`` of a docker command, plus a warning for each named volume or bind mount whose
+    data a task of ``service`` may lack because it starts on another node.
+    """
     if not service.mounts:
         return effects
     effects = [*effects, *data_of_pending(service, snapshot)]
@@ -41,19 +43,20 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Warns if a task of ``service`` may start on a node that does not have its volume's data.
+    """Returns a warning for each local named volume of ``service`` whose data is on one node while a task may start on
+    another.
 
-    Skips the volumes named in ``in_use``.
+    Volumes whose names are in ``in_use`` are not checked.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
-    # Even if the mount requests a network share: an existing local volume of that name keeps its settings.
+    # Mounts of a network share are included: if a local volume of that name exists, Docker ignores the mount's options.
     sources = {mount.source for mount in service.mounts if mount.type == "volume" and mount.driver in ("", "local")}
     if len(snapshot.nodes) < 2 or not eligible or sources <= {"", *in_use}:
         return []
     unreadable = await inspector.read_volumes(snapshot.nodes)
     snapshot = replace(snapshot, volumes=inspector.snapshot.volumes)
     volumes = snapshot.volumes.values()
-    # An update warns anyway where its tasks can change nodes.
+    # Only for a new service: an update already gets a warning if its tasks can move to another node.
     in_doubt = service.id not in snapshot.services and unreadable and len(eligible | unreadable) > 1
     effects: list[PredictedEffect] = []
     for mount in _named(service, in_use, snapshot):
@@ -61,7 +64,7 @@ async def _missed_data(
         effect = PredictedEffect(Action.ABANDON, "volume", name, owner=service.name, path=mount.target)
         running, past = await _task_nodes(name, snapshot, inspector)
         holders = {volume.node_id for volume in volumes if volume.name == name} | running | (past & unreadable)
-        # Where tasks use it now, copies on other nodes are leftovers.
+        # If running tasks use the volume, volumes of the same name on other nodes are assumed to be stale.
         current = running or holders
         # A global service is meant to have a volume of its own on each node.
         is_global = service.mode in (Mode.GLOBAL, Mode.GLOBAL_JOB)
@@ -77,9 +80,10 @@ async def _missed_data(
 
 
 async def _task_nodes(name: str, snapshot: Snapshot, inspector: Inspector) -> tuple[set[str], set[str]]:
-    """Returns two sets of node IDs: where running tasks mount the volume ``name``, and where past tasks did.
+    """Returns two sets of node IDs: the nodes where running tasks mount the volume ``name``, and the nodes where
+    earlier tasks mounted it.
 
-    The data comes from the manager's task list, so it also covers nodes that cannot be reached.
+    Both come from the manager's task list, so they also cover nodes that dnet-tui cannot connect to.
     """
     running, past = set[str](), set[str]()
     for service in snapshot.services.values():

@@ -1,6 +1,6 @@
-"""Queries the engines for data that is needed to predict what a docker command will do.
+"""Queries Docker engines for the extra data needed to predict what a docker command will do.
 
-This is data that the snapshot of the cluster lacks, such as the volumes that an image declares.
+An example is the volumes that an image declares, which are not in dnet-tui's cached state of the cluster.
 """
 
 from __future__ import annotations
@@ -18,8 +18,11 @@ from backends.model import Snapshot, Volume
 EngineOf = Callable[[str], Awaitable[Lookup]]
 """A function that connects to a node's engine, given the node ID. Raises ``BackendError``."""
 OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
-"""A function that adds to a snapshot the tasks of other services that a change may affect. Raises ``BackendError``."""
-#: Seconds that a plan waits for another node. After that its volumes are derived from the spec and the image.
+"""A function that fetches the tasks of all services that a docker command may affect indirectly, and returns the
+cluster state with those tasks added. Raises ``BackendError``.
+"""
+#: Timeout in seconds for querying another node. If it expires, that node's volumes are inferred from the service spec
+#: and the image.
 NODE_TIMEOUT = 5.0
 
 
@@ -43,7 +46,9 @@ class Inspector:
         self.snapshot, self.engine, self._engine_of, self._other_tasks = snapshot, engine, engine_of, other_tasks
         self._responses: dict[tuple[str, str], Any] = {}
         self._unreadable: set[str] = set()
-        """Nodes whose volumes could not be listed. They are not queried again, to avoid repeated timeouts."""
+        """IDs of the nodes whose volumes could not be listed. These nodes are not queried again, to avoid repeated
+        timeouts.
+        """
         self._timed_out: set[str] = set()
 
     async def read_other_tasks(self) -> None:
@@ -55,7 +60,9 @@ class Inspector:
             self.snapshot = await self._other_tasks(self.snapshot)
 
     async def read_volumes(self, node_ids: Collection[str]) -> set[str]:
-        """Adds the current volumes of these nodes to the snapshot. Returns the nodes that could not be queried."""
+        """Fetches the volumes of the given nodes and stores them in ``self.snapshot``. Returns the IDs of the nodes
+        that could not be queried.
+        """
         listings = dict(zip(node_ids, await asyncio.gather(*map(self.volumes, node_ids)), strict=True))
         volumes = [volume for volume in self.snapshot.volumes.values() if listings.get(volume.node_id) is None]
         volumes += [
@@ -68,7 +75,9 @@ class Inspector:
         return {id for id, listed in listings.items() if listed is None}
 
     async def read(self, path: str, node_id: str = "") -> Any:
-        """Returns the response to a ``GET``, or ``None`` if the object does not exist. Raises ``BackendError``."""
+        """Sends a ``GET`` to a node's engine and caches the response. Returns ``None`` if the object does not exist.
+        Raises ``BackendError``.
+        """
         key = ("" if node_id == self.snapshot.node_id else node_id, path)
         if key not in self._responses:
             try:
@@ -78,7 +87,11 @@ class Inspector:
         return self._responses[key]
 
     async def read_services(self, ids: Collection[str]) -> None:
-        """Reads many services and their tasks with two requests, for ``service`` and ``tasks``."""
+        """Prefetches the services with the given ``ids``, and their tasks, into the cache.
+
+        This takes two API requests in total. Later calls to ``self.service`` and ``self.tasks`` for these IDs then need
+        none.
+        """
         services = {str(each.get("ID")): each for each in await self.objects("/services")}
         tasks: dict[Any, list[Spec]] = {}
         for task in await self.objects("/tasks"):
@@ -96,7 +109,7 @@ class Inspector:
         return await self.objects(_tasks_path(service))
 
     async def call(self, method: str, path: str, node_id: str = "", body: Spec | None = None) -> Any:
-        """Sends a request that changes nothing to a node's engine, without caching. Raises ``BackendError``."""
+        """Sends a read-only API request to a node's engine, without caching the response. Raises ``BackendError``."""
         if node_id in ("", self.snapshot.node_id):
             return await self.engine.call(method, path, body=body)
         node = self.snapshot.nodes.get(node_id)
@@ -110,17 +123,19 @@ class Inspector:
             raise Unreachable("The node did not respond in time.") from None
 
     async def objects(self, path: str, node_id: str = "") -> list[Spec]:
-        """Sends a ``GET`` that returns a list, and returns its items; empty if the path is not found. Raises
-        ``BackendError``.
+        """Returns the objects that a ``GET`` request such as ``/tasks`` lists; empty if the engine responds with 404.
+        Raises ``BackendError``.
         """
         response = await self.read(path, node_id)
         return [as_object(member) for member in response] if isinstance(response, list) else []
 
     async def image_volumes(self, reference: str) -> tuple[str, ...] | None:
-        """Returns the paths of an image's ``VOLUME`` instructions, or ``None`` if this engine lacks the image."""
+        """Returns the paths of an image's ``VOLUME`` instructions, or ``None`` if the connected node does not have the
+        image.
+        """
         try:
             image = await self.read(f"/images/{image_segments(reference)}/json")
-        except ApiError:  # no valid reference
+        except ApiError:  # the image reference is invalid
             return None
         return tuple(as_object(nested(image, "Config", "Volumes"))) if image else None
 

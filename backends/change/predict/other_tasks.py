@@ -1,7 +1,8 @@
 """Predicts which tasks a docker command starts or stops as a side effect.
 
-For example, freeing memory lets a pending task start. Updating a node can stop running tasks, because Swarm then
-rechecks that they fit, more strictly than when it scheduled them (see swarmkit's ``constraintenforcer``).
+For example, a command that frees memory may let a pending task start. A command that updates a node may stop running
+tasks: Swarm then checks again that they fit on the node, and this check is stricter than the scheduler's (see
+swarmkit's ``constraintenforcer``).
 """
 
 from __future__ import annotations
@@ -30,14 +31,14 @@ _MAX_NEW_CLAIMS = 1000
 class _Claim:
     """The CPU and memory that one task reserves on a node.
 
-    Used to predict which tasks Swarm will stop because they no longer fit on their node (swarmkit's constraint
-    enforcer).
+    Used to predict which tasks Swarm will stop because the reservations on their node exceed its capacity.
     """
 
     service: Service
     resources: Resources
     task: Task | None = None
-    """The task that makes the reservation; ``None`` if it does not exist yet because the planned change will start it.
+    """The task that reserves the resources; ``None`` for a task that does not exist yet, because the docker command
+    being previewed will start it.
     """
 
     @property
@@ -51,14 +52,17 @@ class _Claim:
 
     @property
     def is_scheduled(self) -> bool:
-        """Whether Swarm's scheduler counts this task's reserved CPU and memory as taken."""
+        """Whether Swarm's scheduler subtracts this task's reserved CPU and memory from the node's capacity when it
+        places other tasks.
+        """
         return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
     """Returns the IDs of the services whose tasks may reserve CPU, memory or host ports.
 
-    Jobs and half-updated services always count, because their older tasks may still hold reservations.
+    Jobs and services with an unfinished update are always included: they may have tasks from an older spec, which can
+    hold reservations that the current spec does not show.
     """
     ids = {
         service.id
@@ -81,9 +85,11 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Predicts a docker command's side effects, such as a pending task starting because memory is freed.
+    """Predicts a docker command's side effects on other tasks, such as a pending task that starts because memory is
+    freed.
 
-    ``services`` and ``snapshot.nodes`` must already include the command's changes.
+    ``effects`` are the command's direct effects, and ``written`` has the IDs of the nodes whose Swarm node object it
+    changes. ``services`` and ``snapshot.nodes`` must already include the command's changes.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -117,9 +123,10 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Adds a "may stay pending" warning to a predicted task that could land on an overbooked node.
+    """Yields the predicted ``effect`` on a task, followed by a "may stay pending" warning if the task's replacement
+    could be scheduled on an overcommitted node.
 
-    ``crowded`` lists the nodes with more CPU or memory reserved than they have.
+    ``crowded`` lists the overcommitted nodes: those with more CPU or memory reserved than they have.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -204,7 +211,9 @@ def _reserved(claim: _Claim) -> tuple[int, int]:
 
 
 def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
-    """Returns the tasks that Swarm may reject because ``node`` has too little CPU or memory for them."""
+    """Returns the reservations among ``claims`` whose tasks Swarm may reject, because ``node`` has too little CPU or
+    memory for them.
+    """
     excess = [claim for claim in claims if is_too_small(node, claim.resources)]
     rest = [claim for claim in claims if not is_too_small(node, claim.resources)]
     for resource, size in enumerate((node.nano_cpus, node.memory)):
@@ -238,7 +247,7 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
     """Predicts which tasks of global jobs may start or stop as a side effect of a docker command.
 
-    When one task of a global job ends, Swarm rechecks which nodes should run that job.
+    If the command ends one task of a global job, Swarm checks again which nodes should run that job.
     """
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}

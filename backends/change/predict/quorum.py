@@ -1,7 +1,7 @@
-"""Calculates how manager changes affect the quorum.
+"""Calculates how promoting, demoting or losing managers affects the swarm's Raft quorum.
 
-Raft needs more than half of N managers to be reachable, so N - (N // 2 + 1) may fail. A demoted or removed manager no
-longer counts towards N. A manager that is down, or that left with ``--force``, still counts.
+Raft needs more than half of the N managers to be reachable, so N - (N // 2 + 1) may fail. A demoted or removed manager
+no longer counts towards N. A manager that is down, or that left with ``--force``, still counts.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class ManagerCounts:
 
     @property
     def fault_tolerance(self) -> int:
-        """Number of further manager failures that are tolerated; negative without quorum."""
+        """How many more managers can fail before the quorum is lost; negative if it is already lost."""
         return self.reachable - self.needed
 
     @property
@@ -41,7 +41,7 @@ class ManagerCounts:
             return "no manager"
         if not self.has_quorum:
             return f"{up}, {self.needed} needed: no quorum"
-        return f"{up}, quorum is {self.needed}, tolerates {self.fault_tolerance} down"
+        return f"{up}, quorum is {self.needed}, tolerates {plural(self.fault_tolerance, 'failure')}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,9 +53,11 @@ class QuorumChange:
     lost: bool
     """True if the quorum would be lost."""
     message: str
-    """Description of the effect, shown in the plan."""
+    """Tells the user how the change affects the quorum, in the confirmation dialog."""
     alternatives: tuple[str, ...] = ()
-    """Safer alternatives, if the quorum is lost or weakened."""
+    """Advice for the user if the change loses the quorum or leaves an even number of managers, such as promoting
+    another node first.
+    """
 
 
 def votes(snapshot: Snapshot) -> ManagerCounts:
@@ -118,7 +120,7 @@ def _precautions(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
     workers = sorted(n.name for n in others if not is_manager(n) and n.state == "ready")
     down = sorted(n.name for n in others if is_manager(n) and not is_reachable(n))
     if workers:
-        names = f", {' or '.join(workers[:2])}" if len(workers) > 1 else ""
+        names = f" ({' or '.join(workers[:2])})" if len(workers) > 1 else ""
         steps = [f"promote another node first{names}: {command_line('docker node promote', workers[0])}"]
     else:
         steps = ["add another manager first: docker swarm join-token manager"]
@@ -133,12 +135,12 @@ def _change(before: ManagerCounts, after: ManagerCounts, action: str, precaution
         message = f"No manager would be left after {action}: the swarm would be lost."
     elif lost:
         message = (
-            f"The swarm would lose its quorum by {action}: {after}. Tasks keep running, but nothing can be changed."
+            f"The swarm would lose its quorum after {action}: {after}. Tasks keep running, but nothing can be changed."
         )
     elif after == before:
         message = f"Managers unchanged: {after}."
     else:
-        message = f"Managers: {before}; then {after}."
+        message = f"Now: {before}. Afterwards: {after}."
     return QuorumChange(before, after, lost, message, _alternatives(before, after, lost, precautions))
 
 

@@ -18,7 +18,8 @@ _TASK_VERBS = {
 
 
 def task_counts(effects: Iterable[PredictedEffect], service: str = "") -> Counter[Action]:
-    """Counts the tasks that a command is certain to affect, by action, such as start or stop.
+    """Counts how many tasks a docker command will start, stop, restart or move. Effects that are only possible, not
+    certain, are left out.
 
     If ``service`` is given, only that service's tasks are counted.
     """
@@ -30,7 +31,9 @@ def task_counts(effects: Iterable[PredictedEffect], service: str = "") -> Counte
 
 
 def may_stop(effects: Iterable[PredictedEffect], service: str = "") -> bool:
-    """Returns whether any task may stop or restart. A non-empty ``service`` limits the check to that service."""
+    """Returns whether a docker command with the predicted ``effects`` may stop or restart any task. If ``service`` is
+    given, only that service's tasks are considered.
+    """
     ending = _TASK_VERBS.keys() - {Action.START}
     return any(e.kind == "task" and e.action in ending and service in ("", e.owner) for e in effects)
 
@@ -46,7 +49,7 @@ def task_summary(counts: Counter[Action]) -> str:
 
 
 def lost_volumes(effects: Iterable[PredictedEffect]) -> list[PredictedEffect]:
-    """Returns the entries of ``effects`` that remove an anonymous volume together with its container."""
+    """Returns the predicted effects that delete an anonymous volume along with its container."""
     return [effect for effect in effects if (effect.action, effect.kind) == (Action.REMOVE, "volume") and effect.owner]
 
 
@@ -122,8 +125,8 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         crowded = [effect for effect in overcommitted if effect.note == causes]
         nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
         yield (
-            f"Reservations exceed the resources of {nodes} (Swarm also reserves them for pending or "
-            f"completed tasks of {causes}). Swarm may repeatedly stop and replace tasks of {owners}, now or "
+            f"CPU or memory reservations exceed the resources of {nodes}, because pending and completed "
+            f"tasks of {causes} count too. Swarm may repeatedly stop and replace tasks of {owners}, now or "
             "after a later change. To prevent this, lower a reservation."
         )
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:

@@ -22,7 +22,7 @@ _ROTATED = {
 
 
 def node_after(node: Node, spec: Spec) -> Node:
-    """Returns the node with a new spec applied."""
+    """Returns a copy of ``node`` with the role, availability and labels from the node spec ``spec``."""
     role, availability = str(spec.get("Role") or node.role), str(spec.get("Availability") or node.availability)
     return changed(node, role=role.lower(), availability=availability.lower(), labels=as_object(spec.get("Labels")))
 
@@ -47,7 +47,8 @@ def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEff
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts the effects of ``docker node rm``.
 
-    Removing a worker that is already down counts as less risky, because only its entry in the node list is lost.
+    Removing a worker that is already down is marked as recoverable, because only its entry in ``docker node ls`` is
+    lost.
     """
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
@@ -60,9 +61,10 @@ def _vacated(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts the effects of ``docker swarm leave`` on this engine.
+    """Predicts the effects of running ``docker swarm leave`` on the connected node.
 
-    ``task_containers`` are the containers of this node's tasks. They are needed because a worker cannot list tasks.
+    ``task_containers`` are the containers of that node's Swarm tasks. They are passed in because a worker cannot list
+    tasks.
     """
     name, node = snapshot.node_name(snapshot.node_id), snapshot.nodes.get(snapshot.node_id)
     yield PredictedEffect(Action.LEAVE, "swarm", node=name)
@@ -77,7 +79,7 @@ def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedE
             continue
         id, names = str(container.get("Id")), container.get("Names") or [""]
         removal = PredictedEffect(Action.REMOVE, "container", str(names[0]).removeprefix("/"), id, name)
-        # The agent removes it with its volumes, or the engine without them, whichever comes first.
+        # Two removals race: the Swarm agent's also deletes the container's anonymous volumes, the engine's keeps them.
         yield replace(removal, recoverable=True, container=id, certain=False)
 
 
@@ -95,10 +97,10 @@ def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the predicted effects of ``docker swarm join`` on this engine.
+    """Yields the predicted effects of running ``docker swarm join`` on the connected node.
 
-    The swarm's services are unknown before joining. So instead of one effect per task, it yields a single "tasks may
-    start".
+    The swarm's services are unknown before joining, so the tasks that may start on the node are reported as a single
+    effect.
     """
     name = snapshot.node_name(snapshot.node_id)
     yield PredictedEffect(Action.JOIN, "swarm", node=name)

@@ -1,4 +1,4 @@
-"""Predicts how the swarm's orchestrators handle tasks when a service or a node changes. Does no I/O.
+"""Predicts which tasks Swarm starts, stops or replaces when a service or a node changes. Does no I/O.
 
 The rules follow swarmkit's ``manager/orchestrator`` (``task.go``, ``replicated``, ``global``, ``jobs``, ``restart``,
 ``taskreaper``, ``constraintenforcer``).
@@ -20,7 +20,8 @@ from backends.state.relations import relations
 
 #: Types of file systems that a volume of the local driver mounts over the network.
 _SHARES = ("nfs", "nfs4", "cifs", "smb3")
-#: Go sorts up to this many slots stably. Beyond that, which of two equal slots a scale-down takes is not predictable.
+#: Go's sort is stable only up to this many items. With more replicas, it is unpredictable which of two equally ranked
+#: ones a scale-down removes.
 _STABLE_SORT = 12
 #: Seconds by which the manager's status timestamp, which the API does not show, may lag the node's.
 _STATUS_DELAY = 1.0
@@ -33,14 +34,18 @@ class SpecUpdate:
     before: Spec
     after: Spec
     previous: Spec
-    """The service's ``PreviousSpec``, which preceded ``before``."""
+    """The service's ``PreviousSpec`` before this update, that is, the spec that was in effect before ``before``."""
     templates: Mapping[str, Spec]
-    """The task template that each task was created from, by task ID; it may be older than ``before``."""
+    """Maps each task's ID to the ``TaskTemplate`` that the task was created from. That template may be older than the
+    one in the service's current spec.
+    """
     rollback: bool = False
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the service's last update changed its published ports. The planned update is not considered."""
+        """Whether the service's published ports differ between its ``PreviousSpec`` and its current spec. The update
+        that is about to be sent is not considered.
+        """
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
@@ -52,7 +57,7 @@ class SpecUpdate:
         template = self.templates.get(task.id, current)
         if template != desired:
             return _unplaced(template) != _unplaced(desired) or not node_matches
-        # The API does not show a task's endpoint spec: it is that of the spec which the task was created from.
+        # The API does not show a task's endpoint spec, so take it from the service spec that the task was created from.
         origin = self.before if template == current else self.previous
         if as_object(origin.get("TaskTemplate")) != template:
             return None
@@ -65,7 +70,9 @@ def _unplaced(template: Spec) -> Spec:
 
 @dataclass(frozen=True, slots=True)
 class _ReplicaSlot:
-    """The current and past tasks of one replica, or of a global service on one node, oldest first."""
+    """The current and past tasks of one replica, such as ``web.2``, oldest first. For a global service, these are its
+    tasks on one node.
+    """
 
     service: Service
     tasks: tuple[Task, ...]
@@ -76,17 +83,21 @@ class _ReplicaSlot:
 
     @property
     def holder(self) -> Task | None:
-        """The task that occupies this replica's slot; ``None`` if the slot is free.
+        """The task that Swarm counts as this replica; ``None`` if there is none.
 
-        This is normally the active task. A task that has ended still occupies the slot if the swarm will not restart
-        it.
+        This is normally the task that is running or about to run. If the last task has ended and the restart policy
+        does not replace it, that task still counts.
         """
         newest = self.tasks[-1]
         return self.active or (None if will_restart(self.service, completed=newest.state == "complete") else newest)
 
 
 def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
-    """Returns the volume names and host paths that a service will still mount once ``effects`` have happened."""
+    """Returns the volume names and host paths that a service's tasks will still have mounted after a docker command
+    with the predicted ``effects``.
+
+    The result is empty if none of the service's current tasks will remain on a node.
+    """
     placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
     return {mount.source for mount in service.mounts if placed}
 
@@ -100,7 +111,7 @@ def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -
 
 
 def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which services will be left with no tasks once ``effects`` have happened."""
+    """Predicts which services will be left with no tasks by a docker command with the predicted ``effects``."""
     stopped = _stopped_ids(effects)
     names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
     names -= {effect.owner for effect in effects if effect.starts_task}
@@ -115,7 +126,9 @@ def _is_active(task: Task) -> bool:
 
 
 def will_restart(service: Service, *, completed: bool = False) -> bool:
-    """Whether the restart policy replaces a task that has ended."""
+    """Returns whether the service's restart policy replaces a task that has ended. ``completed`` means that the task
+    exited with code 0.
+    """
     condition = service.restart.condition
     return condition != "none" and not (completed and (condition == "on-failure" or service.is_job))
 
@@ -129,7 +142,9 @@ def _slots(service: Service, snapshot: Snapshot) -> list[_ReplicaSlot]:
 
 
 def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
-    """The nodes that accept tasks and meet a service's constraints, regardless of capacity."""
+    """Returns the nodes that accept tasks and meet a service's placement constraints, whether or not they have enough
+    free resources.
+    """
     return [node for node in snapshot.nodes.values() if node.takes_tasks and matches(service, node)]
 
 
@@ -156,7 +171,8 @@ def _started(service: Service, count: int = 1, node: str = "") -> Iterator[Predi
 
 
 def _history_limit(service: Service, snapshot: Snapshot) -> int:
-    """Returns how many tasks the swarm keeps per replica, counting the current task and past ones.
+    """Returns how many tasks Swarm keeps in each replica's task history (``docker service ps``), including the current
+    task.
 
     A negative number means no limit.
     """
@@ -168,13 +184,14 @@ def _reaped(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]
     """Predicts which old tasks Swarm may delete from a replica's task history when it adds a new task."""
     limit = _history_limit(slot.service, snapshot)
     past = [task for task in slot.tasks if not _is_active(task)]
-    # A pending global task may be renewed several times, and a slot with two active tasks is reaped late.
+    # All past tasks may be deleted in two cases: a pending global task may be replaced several times, and Swarm trims
+    # the history of a replica with two active tasks only later.
     waiting = sum(task.state == "pending" and bool(task.node_id) for task in slot.tasks)
     crowded = waiting or len(slot.tasks) - len(past) > 1
     excess = len(past) if crowded else max(0, len(slot.tasks) + 1 - limit)
     if limit < 0 or not excess:
         return
-    # The reaper goes by the time of the last status, which a task that is still pending gets once more.
+    # Swarm's task reaper sorts by the time of the last status update. A task that is still pending will get another.
     times = sorted(task.since or 0.0 for task in past if task.state != "pending")
     cutoff = times[excess - 1] + _STATUS_DELAY if excess <= len(times) else float("inf")
     yield from _as_uncertain(_deleted([task for task in past if (task.since or 0.0) <= cutoff], slot.service, snapshot))
@@ -274,7 +291,7 @@ def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def _rolled(
     slot: _ReplicaSlot, holder: Task, service: Service, update: SpecUpdate, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Predicts what a rolling update does to one replica, such as ``web.2``.
+    """Predicts whether a rolling update replaces or stops the tasks of one replica, such as ``web.2``.
 
     ``service`` already has the new spec. ``holder`` is the replica's current task.
     """
@@ -284,7 +301,7 @@ def _rolled(
     clean = [task for task in tasks if not dirty[task.id]]
     survivor = min(clean or tasks, key=lambda task: task.state != "running")
     for other in (task for task in tasks if task is not survivor):
-        # Not certain: an update that changes nothing leaves the waiting update as it is.
+        # Not certain: if this update changes nothing, an earlier, stalled update keeps all of the replica's tasks.
         effect = replace(_effect(Action.STOP, other, service, snapshot, delayed=True), certain=False)
         stranded = other.state == "running" and survivor.state == "pending"
         yield replace(effect, action=Action.EVICT, note="it is pending now") if stranded else effect
@@ -348,8 +365,10 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
 
 
 def scaled_down(service: Service, replicas: int, snapshot: Snapshot) -> list[Task] | None:
-    """Returns the tasks that scaling a service down to ``replicas`` removes, sorted by slot; ``None`` if that cannot be
-    predicted.
+    """Returns the tasks that Swarm would remove if the service were scaled down to ``replicas``, sorted by replica
+    number.
+
+    Returns ``None`` if Swarm's choice cannot be predicted.
     """
     ranked = _scale_down_order([(slot, slot.holder) for slot in _slots(service, snapshot) if slot.holder is not None])
     if _is_undecided(ranked, replicas):
@@ -358,10 +377,10 @@ def scaled_down(service: Service, replicas: int, snapshot: Snapshot) -> list[Tas
 
 
 def _is_undecided(ranked: Sequence[tuple[float, _ReplicaSlot, Task]], replicas: int) -> bool:
-    """Returns whether it is unpredictable which tasks a scale-down to ``replicas`` removes.
+    """Returns whether it is impossible to predict which tasks Swarm removes when scaling down to ``replicas``.
 
-    swarmkit ranks the tasks and removes the last ones. Its sort is unstable for long lists, so a tie at the cutoff can
-    go either way.
+    Swarm sorts the tasks by a rank and removes those at the end. With more than 12 tasks its sort is not stable. So if
+    the last task to keep and the first task to remove have the same rank, either of them may be removed.
     """
     return len(ranked) > max(_STABLE_SORT, replicas) and replicas > 0 and ranked[replicas - 1][0] == ranked[replicas][0]
 
@@ -403,7 +422,7 @@ def _global(
 
 
 def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
-    """Returns the active tasks of ``service`` on one node: those that would stop if the node were drained."""
+    """Returns the tasks of ``service`` that would have to stop if the node ``node_id`` were drained."""
     tasks = (task for slot in _slots(service, snapshot) for task in slot.tasks)
     return [task for task in tasks if _is_active(task) and task.node_id == node_id]
 
@@ -431,10 +450,10 @@ def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
 def node_changed(
     node: Node, snapshot: Snapshot, current: Mapping[str, SpecUpdate] = MappingProxyType({})
 ) -> Iterator[PredictedEffect]:
-    """Predicts which tasks stop, move or start when a node is updated. ``node`` is its new state.
+    """Predicts which tasks stop, move or start when a node is updated. ``node`` already has the new settings.
 
-    ``current`` holds the specs of global services, because any node update makes Swarm replace their outdated tasks on
-    that node.
+    Any node update also makes Swarm replace the node's global-service tasks that have an outdated spec. To detect
+    those, ``current`` holds the specs of the global services, by service ID.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -532,9 +551,10 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts the effects of a node rejecting the new tasks of ``service``, as an overcommitted node does.
+    """Predicts the side effects if an overcommitted node rejects the new tasks of ``service``.
 
-    Pending tasks may fail, and the failures may push old tasks out of the task history.
+    Tasks that have no node yet may be rejected as well. Each rejection also adds an entry to the task history, so Swarm
+    may delete older tasks from it.
     """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:

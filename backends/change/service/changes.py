@@ -52,9 +52,10 @@ _KEYED: Mapping[Path, Callable[[Any], str]] = {
 
 
 def keyed(path: Path, values: Any) -> dict[str, Any] | None:
-    """Converts the list at ``path`` in a service spec to a dict, such as ``Env`` keyed by variable name.
+    """Converts a list in a service spec to a dict, so that entries can be compared by name. For example, the ``Env``
+    list ``["A=1"]`` becomes ``{"A": "A=1"}``.
 
-    Returns ``None`` if the items have no unique keys.
+    ``path`` is the list's location in the spec. Returns ``None`` if its entries have no unique names.
     """
     key = _KEYED.get(path)
     if key is None or not isinstance(values, list):
@@ -100,7 +101,7 @@ _EFFECTS: tuple[tuple[Path, Effect], ...] = (
 
 @dataclass(frozen=True, slots=True)
 class FieldChange:
-    """A value that differs between two specs."""
+    """One field whose value differs between two versions of a service spec."""
 
     path: Path
     before: Any
@@ -108,8 +109,8 @@ class FieldChange:
     after: Any
     """The new value; ``None`` if the field is removed."""
     entrypoints: Sequence[str] = field(default=(), compare=False, repr=False)
-    """The container entrypoints in the old and new service spec, used to recognize passwords in the command's
-    arguments.
+    """The words of the container's entrypoint in the old and new service spec. The program name is needed to tell which
+    command arguments are passwords and must be redacted.
     """
 
     @property
@@ -118,7 +119,9 @@ class FieldChange:
         return next(effect for prefix, effect in _EFFECTS if self.path[: len(prefix)] == prefix)
 
     def label(self, networks: Mapping[str, str] | None = None) -> str:
-        """Returns a display label such as ``env LOG_LEVEL``."""
+        """Returns a readable name for the changed field, such as ``env LOG_LEVEL``. ``networks`` maps network IDs to
+        names.
+        """
         return path_label(self.path, networks)
 
     @property
@@ -219,9 +222,9 @@ def _spaced(name: str) -> str:
 
 #: Changed values longer than this are trimmed to the part that differs.
 _LONG_VALUE = 60
-#: An image, and the platforms that come with it.
+#: Spec paths of the image, and of the platforms that the docker CLI looks up for that image.
 IMAGE, PLATFORMS = (*CONTAINER, "Image"), ("TaskTemplate", "Placement", "Platforms")
-#: Values derived from others, and the forced-restart counter.
+#: Spec paths that are not shown as changes: values derived from the image, and the counter that ``--force`` increments.
 _DERIVED = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
 
 
@@ -230,8 +233,8 @@ def changed_values(
 ) -> tuple[ChangedValue, ...]:
     """Converts the differences between two service specs to rows for display, with secrets redacted.
 
-    Omits fields that are derived from other settings. For example, the platforms are derived from the image.
-    ``by_hand`` has the paths to mark as ``manually_changed``.
+    Omits fields that are derived from other settings, such as the platforms, which come from the image. Fields whose
+    paths are in ``by_hand`` are marked as changed manually since the stack was last deployed.
     """
     shown = [change for change in field_changes if change.path[:3] not in _DERIVED]
     added = {_mount_of(change, change.after): change for change in shown if change.before is None}
@@ -249,7 +252,9 @@ def changed_values(
 
 
 def _mount_of(change: FieldChange, entry: Any) -> tuple[str, ...]:
-    """Identifies the file that a secret or config is mounted as, with its mode and owner; empty for other values."""
+    """Returns a key for the file that a secret or config is mounted as: (``Secrets`` or ``Configs``, file name, mode
+    and owner). Returns an empty tuple if ``entry`` is not a mounted secret or config.
+    """
     is_file = change.path[2:3] in (("Secrets",), ("Configs",)) and nested(entry, "File")
     return (change.path[2], str(entry["File"].get("Name")), _format_file(entry)) if is_file else ()
 
@@ -324,7 +329,7 @@ def _attached(value: Any) -> str:
 def _format_file(value: Any) -> str:
     """Formats the mode and owner of a mounted secret or config, such as ``mode 444, owner 0:0``.
 
-    The name and mount path are left out, because the label shown beside this text already has them.
+    The name and mount path are left out, because the caller shows them separately.
     """
     file = value.get("File") if isinstance(value, dict) else None
     return f"mode {int(file.get('Mode') or 0):o}, owner {file.get('UID')}:{file.get('GID')}" if file else ""
@@ -362,10 +367,11 @@ _ABSENT = object()
 
 
 def merge(base: Spec, mine: Spec, theirs: Spec) -> Spec:
-    """Merges two edited versions of the service spec ``base``. If they conflict, ``mine`` wins over ``theirs``.
+    """Does a three-way merge of service specs: ``mine`` and ``theirs`` are both edited versions of ``base``. If they
+    conflict, ``mine`` wins.
 
-    List entries are matched by key: environment variables by name, ports by published port, mounts by target.
-    A merged list keeps the order that it has in ``theirs``. Entries that ``mine`` added go at the end.
+    List entries are matched by key: environment variables by name, ports by published port, mounts by target. A merged
+    list keeps the order that it has in ``theirs``. Entries that ``mine`` added go at the end.
     """
     merged: Spec = copy.deepcopy(_merged((), base, mine, theirs))
     return merged

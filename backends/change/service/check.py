@@ -1,6 +1,6 @@
-"""Checks ``docker service`` commands for settings that the engine rejects, or accepts but cannot run.
+"""Checks ``docker service`` commands for settings that the engine would reject, or that would keep tasks from running.
 
-Specs are checked against the swarm: names, ports, networks, mounts, drivers and placement.
+The service's name, ports, networks, mounts, drivers and placement are checked against the current state of the swarm.
 """
 
 from __future__ import annotations
@@ -43,19 +43,23 @@ _ABSOLUTE = ("/", "{{")
 
 @dataclass(frozen=True, slots=True)
 class CheckedService:
-    """The service to check, as it would be after the create or update command."""
+    """A service to be validated, as it would be after ``docker service create`` or ``update``. Holds both the raw spec
+    and the parsed service.
+    """
 
     spec: Spec
     service: Service
     updating: bool
 
     def flag(self, name: str) -> str:
-        """Returns the flag to name in a message: ``network`` for ``service create``, ``network-add`` for an update."""
+        """Returns the name of a repeatable flag for use in an error message. For example, ``network`` stays ``network``
+        in ``service create``, but becomes ``network-add`` in ``service update``.
+        """
         return f"{name}-add" if self.updating else name
 
 
 def checked_service(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
-    """Parses a service spec into a ``CheckedService``, ready to be validated."""
+    """Parses a raw service spec into a ``Service``, and returns both together."""
     body = msgspec.json.encode([{"ID": id or _NEW, "Spec": spec}])
     return CheckedService(spec, decode.services(body)[0], updating)
 
@@ -89,7 +93,9 @@ def _identity(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnosti
 
 
 def next_free_port(start: int, protocol: str, ports: Sequence[PublishedAt]) -> int:
-    """Returns the first unpublished port at or above ``start``."""
+    """Returns the lowest port number from ``start`` upwards that is not among the published ``ports``; 0 if there is
+    none.
+    """
     held = {p.port for p in ports if p.protocol == protocol}
     return next((n for n in range(max(start, 1), 65536) if n not in held), 0)
 
@@ -174,7 +180,7 @@ def _addresses(service: Service, network: Network, snapshot: Snapshot, flag: str
     free = relations(snapshot).addresses(network).free
     before = snapshot.services.get(service.id)
     count = service.replicas if service.replicas is not None else len(snapshot.nodes)
-    # A new service has a virtual IP as well.
+    # A new service needs one more address, for its virtual IP.
     needed = count + 1 if before is None else count - (before.replicas or 0)
     if free is not None and needed > free:
         message = f"{network.name} has {plural(free, 'free address', 'free addresses')}, and {needed} are needed."

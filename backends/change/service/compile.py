@@ -50,10 +50,10 @@ def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
 
 
 def updated_spec(before: Spec, options: OptionSet, env: CommandEnvironment) -> Build:
-    """Applies ``docker service update`` flags to a copy of the service spec ``before``.
+    """Applies ``docker service update`` flags to a copy of the service spec ``before``. The new spec is in the result's
+    ``spec`` attribute.
 
-    Returns a ``Build`` that holds the new spec. Settings that no flag changes are kept, including unknown fields and
-    list order.
+    Settings that no flag changes are kept as they are, including unknown fields and the order of lists.
 
     The engine is not queried. The caller must still apply the flags that need a lookup, such as ``--network-add``,
     which needs the network's ID.
@@ -120,7 +120,10 @@ async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnviron
 
 
 async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnvironment) -> None:
-    """The request includes the current spec, but the engine ignores it and restores the previous one."""
+    """Queues the API request for ``docker service rollback`` in ``recorder``, without sending it.
+
+    The request contains the service's current spec, but the engine ignores it and restores the previous spec.
+    """
     service = await _service(request.name, recorder)
     _replace(service, copy.deepcopy(service.get("Spec") or {}), recorder, {"rollback": "previous"})
 
@@ -166,13 +169,16 @@ async def _network_id(name: str, recorder: Recorder, flag: str) -> str:
 
 
 async def _attachments(build: Build, recorder: Recorder, flag: str) -> list[Spec]:
-    """Returns the network attachments to add, in command-line order, with network names resolved to IDs."""
+    """Returns the networks given with ``--network`` or ``--network-add`` as entries for the service spec, with each
+    network's name replaced by its ID.
+    """
     return [{**new, "Target": await _network_id(new["Target"], recorder, flag)} for new in build.networks]
 
 
 async def _change_networks(build: Build, recorder: Recorder) -> None:
-    """Applies ``--network-rm`` and ``--network-add``. Moves legacy top-level network attachments into the task
-    template.
+    """Applies ``--network-rm`` and ``--network-add`` to a service spec.
+
+    If the spec lists its networks in the deprecated top-level ``Networks`` field, they are moved to ``TaskTemplate``.
     """
     before = build.task.get("Networks") or build.spec.get("Networks") or []
     build.spec.pop("Networks", None)
@@ -240,14 +246,16 @@ async def auth_headers(image: str, options: OptionSet, env: CommandEnvironment) 
 
 
 def platforms_of(distribution: Spec) -> list[Spec]:
-    """Returns ``Placement.Platforms`` for an image, given the registry's description of it."""
+    """Returns the ``Placement.Platforms`` list of a service spec, given the response to ``GET
+    /distribution/IMAGE/json``.
+    """
     return [_platform(platform) for platform in distribution.get("Platforms") or ()]
 
 
 async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, auth: str) -> None:
-    """Writes the image's tag, digest and platforms to the spec.
+    """Looks up the service's image in its registry, and writes the image's digest and platforms to the service spec.
 
-    If the registry does not respond, warns and omits the digest.
+    If the lookup fails, it adds a warning and leaves the image without a digest.
     """
     image = build.container["Image"] = with_tag(str(build.container.get("Image", "")))
     # Engines before API 1.30 cannot query a registry.

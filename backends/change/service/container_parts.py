@@ -17,7 +17,9 @@ _ALL, _RESET = "ALL", "RESET"
 
 
 class EnvPart:
-    """Handles ``--env`` and ``--env-file``. A name without ``=`` takes its value from this process's environment."""
+    """Converts between a service spec and ``--env`` and ``--env-file``. A variable given without ``=`` takes its value
+    from dnet-tui's own environment.
+    """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         """Sets ``Env`` from ``--env-file`` and then ``--env``. If a variable is set twice, the later value wins."""
@@ -54,7 +56,9 @@ def resolve_env(texts: Iterable[str], environ: Mapping[str, str]) -> list[str]:
 
 
 def env_file(text: str, path: str, environ: Mapping[str, str], flag: str = "env-file") -> list[str]:
-    """Parses the variables of an env file, like docker/cli ``pkg/kvfile``. Raises ``BadCommand``."""
+    """Parses the content of an ``--env-file`` into ``NAME=value`` strings, by the docker CLI's rules (``pkg/kvfile``).
+    Raises ``BadCommand``.
+    """
     variables: list[str] = []
     for line in text.split("\n"):
         line = line.removesuffix("\r").lstrip()
@@ -120,10 +124,10 @@ class HealthPart:
                 assign(check, self._fields[flag], ["CMD-SHELL", value] if value and flag == "health-cmd" else value)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the flags that reproduce the health check in ``spec``.
+        """Returns the ``--health-*`` flags that reproduce the health check in the service spec ``spec``.
 
-        ``--health-cmd`` accepts only a shell command, so an exec-form test (``["CMD", …]``) is converted to one by
-        quoting.
+        ``--health-cmd`` accepts only a shell command, so an exec-form test (``["CMD", …]``) is shell-quoted and joined
+        into one string.
         """
         check = nested(spec, *CONTAINER, "Healthcheck")
         if not isinstance(check, dict):
@@ -151,10 +155,10 @@ class CredentialPart:
     """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Applies ``--credential-spec``. An empty value removes the credential spec.
+        """Applies ``--credential-spec`` to a service spec. An empty value removes the credential spec.
 
-        If the old credential spec was ``config://NAME``, the service's reference to that config is removed too, unless
-        the new one uses it.
+        If the old value was ``config://NAME``, the config ``NAME`` is also detached from the service, unless the new
+        value names the same config.
         """
         credential = dict(flag_values["credential-spec"][-1])
         configs = build.container.get("Configs") or ()

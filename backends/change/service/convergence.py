@@ -1,4 +1,4 @@
-"""Determines whether a service change has converged, from its update status and running tasks.
+"""Determines whether a service has converged after a change, that is, whether all its tasks are running as specified.
 
 This is stricter than the docker CLI in two cases. The CLI reports a rolled-back update as "converged"; here it is a
 failure. The CLI reports an update that continued despite failed tasks as "completed"; here the result depends on
@@ -33,7 +33,7 @@ class ConvergenceState(StrEnum):
     WORKING = "working"
     CONVERGED = "converged"
     PAUSED = "paused"
-    """The rollout paused on failures, as the service's failure action specifies."""
+    """Swarm paused the rolling update because tasks failed (``--update-failure-action pause``)."""
     ROLLED_BACK = "rolled back"
     """The swarm rolled the change back automatically."""
     FAILED = "failed"
@@ -41,9 +41,9 @@ class ConvergenceState(StrEnum):
     GONE = "gone"
     """The service was removed in the meantime."""
     OVERWRITTEN = "overwritten"
-    """A later change overwrote the values that this one set."""
+    """Another update overwrote the settings that the user's command had changed."""
     LOST = "lost"
-    """The engine has not responded for a long time, so the state is unknown."""
+    """The engine has not responded for a long time, so the outcome of the change is unknown."""
 
     @property
     def ended(self) -> bool:
@@ -52,7 +52,9 @@ class ConvergenceState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """Facts recorded about a service create or update, used later to tell whether the service has converged."""
+    """What dnet-tui records when it creates or updates a service, so that it can later tell whether the service has
+    converged.
+    """
 
     service_id: str
     replaces: bool = True
@@ -60,24 +62,30 @@ class Watch:
     tasks.
     """
     old_tasks: frozenset[str] = frozenset()
-    """IDs of the service's tasks before the change was sent. Timestamps are not used because node clocks differ."""
+    """IDs of the tasks that the service had before the change. New tasks are recognized by ID rather than by creation
+    time, because the nodes' clocks may differ.
+    """
     started_before: float | None = None
-    """``UpdateStatus.StartedAt`` before the change, to ignore older rollouts; 0 if there was none, ``None`` for a new
-    service.
+    """The ``UpdateStatus.StartedAt`` of the service's previous rolling update, so that it is not mistaken for the new
+    one. It is 0 if there is no earlier update to ignore, and ``None`` if the service is new.
     """
     rolling_back: bool = False
-    """The change is itself a rollback."""
+    """True if the user's command was a rollback. A rollback reported by Swarm is then expected, and not a failure."""
     version: int = 0
-    """The service's version index before the change; nothing can be concluded until it increases."""
+    """The service's ``Version.Index`` before the change. Until a higher index is seen, dnet-tui's data on the service
+    does not yet reflect the change.
+    """
     name: str = ""
-    """The service's name, for showing the progress of several services."""
+    """The service's name, to label its row when the progress of several services is shown."""
     written: bool = True
     """True if a create or update was sent for the service; false if a stack deploy left it unchanged."""
 
 
 @dataclass(frozen=True, slots=True)
 class Convergence:
-    """How far a service or node has got towards its new state after a command, and what it is waiting for."""
+    """The progress of a service or node towards the state that a docker command requested, and what it is still waiting
+    for.
+    """
 
     progress: ConvergenceState
     message: str
@@ -88,15 +96,21 @@ class Convergence:
     waiting: str = ""
     """Why a new task cannot be scheduled; empty if none is pending."""
     wait: float | None = None
-    """Seconds until the next evaluation even if nothing changes; ``None`` means only re-evaluate on a change."""
+    """Seconds after which the progress must be checked again, even if nothing in the cluster changes. ``None`` means to
+    check again only when something changes.
+    """
     duration: float = 0.0
-    """Seconds from sending the change until all tasks were running, excluding the update's monitor period."""
+    """Seconds from sending the change until all tasks were running. The ``--update-monitor`` period that follows is not
+    included.
+    """
     completed: int = 0
-    """Number of replicas that exited with 0 and are not restarted; they count as ``running``."""
+    """Number of replicas that exited with code 0 and that Swarm will not restart. They are included in the ``running``
+    count.
+    """
     hint: str = ""
-    """The suggested fix for a failure, if it is something other than a rollback."""
+    """Advice on how to fix a failed change; empty if there is no advice other than to roll back."""
     note: str = ""
-    """A caveat for a successful change: ``no node can run web``."""
+    """A warning to show although the change succeeded, such as ``no node can run web``."""
 
 
 _Facts = tuple[int, int, tuple[str, ...], str]
@@ -105,10 +119,11 @@ _Facts = tuple[int, int, tuple[str, ...], str]
 def evaluate_convergence(
     watch: Watch, snapshot: Snapshot, *, elapsed: float = 0.0, steady: float = 0.0, seen: float | None = None
 ) -> Convergence:
-    """Returns whether a service change has converged, has failed or is still in progress.
+    """Returns whether a service has converged after a change, has failed, or is still in progress.
 
-    ``snapshot`` must be up to date. The times are seconds since the change was sent (``elapsed``), since it first
-    showed in a snapshot (``seen``), and since all tasks have been running (``steady``).
+    ``snapshot`` must be up to date. ``elapsed`` is the number of seconds since the change was sent. ``seen`` is the
+    seconds since dnet-tui first saw the service's new version. ``steady`` is how many seconds all tasks have been
+    running.
     """
     service = snapshot.services.get(watch.service_id)
     if service is None:
@@ -124,7 +139,7 @@ def evaluate_convergence(
     ended = [t for t in own if t.failed or (t.state == "complete" and restarts_immediately(service))]
     if rollout == "rollback_completed" and watch.rolling_back and ended:
         rollout = "completed"
-    # Without a rollout there was nothing to replace.
+    # If no rolling update starts within the grace period, the change did not need to replace any task.
     watch = replace(watch, replaces=watch.replaces and (rollout is not None or elapsed < _ROLLOUT_GRACE))
     fresh = [t for t in tasks if _is_new(t, watch)]
     # Swarm does not replace tasks that already match the spec, or tasks of a global service on a paused node.
@@ -149,7 +164,7 @@ def evaluate_convergence(
         rollout = None
         watch = replace(watch, started_before=None)
     if service.is_stopped and service.mode is Mode.GLOBAL and (tasks_known or elapsed < _ROLLOUT_GRACE):
-        # No node is meant to run it, so there is no rollout or node to wait for.
+        # A stopped global service runs on no node, so there is no rolling update or node to wait for.
         stopping = not tasks_known or bool(live) or _has_stopping_tasks(tasks, snapshot)
         status = _evaluate_counts(service, facts, 0.0, 0, alive, stopping)
         return status if tasks_known else replace(status, wait=_ROLLOUT_GRACE - elapsed)
@@ -202,7 +217,7 @@ _MONITOR = 5.0
 _MAX_FAILED_TASKS = 3
 _EXITED = "A new task exited with code 0 soon after starting."
 _EXITED_OR_UNHEALTHY = "A new task failed its health check, or exited with code 0 soon after starting."
-_CHECK_HEALTH = "Try the health command in a container of the image. "
+_CHECK_HEALTH = "Test the health check command in a container started from this image. "
 _ROLLOUT_LABELS = {
     "updating": "updating",
     "paused": "update",
@@ -246,16 +261,18 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the update progress of a service whose tasks run once and exit, or ``None`` if inconclusive.
+    """Returns the progress of an update to a service whose tasks run once and exit; ``None`` if the caller should apply
+    the normal rules instead.
 
-    Swarm pauses an update even when a task exits with code 0, so a paused update can still be a success.
+    Swarm pauses an update even when a task exits with code 0, so for such a service a paused update can still be a
+    success.
     """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):
         if rollout == "updating" and service.update_config and service.update_config.failure_action == "rollback":
             return None  # the rollback is about to start
         if rollout is None and elapsed < _ROLLOUT_GRACE and service.previous_image:
-            # A rollout may be about to run them again.
+            # A rolling update may be about to run the completed tasks again.
             return Convergence(
                 ConvergenceState.WORKING, f"{done} of {desired} completed.", *facts, wait=_ROLLOUT_GRACE - elapsed
             )
@@ -281,7 +298,9 @@ def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
-    """Returns ``UpdateStatus.State`` of the rolling update that our command started, or ``None`` if none began."""
+    """Returns the ``UpdateStatus.State`` of the rolling update that the user's command started; ``None`` if it has not
+    started one.
+    """
     update = service.update
     if update is None or watch.started_before is None or update.started in (None, watch.started_before):
         return None
@@ -322,9 +341,9 @@ def _job(service: Service, tasks: Sequence[Task], facts: _Facts) -> Convergence:
 
 
 def _has_stopping_tasks(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
-    """Returns whether old tasks are still stopping.
+    """Returns whether any of a service's old tasks are still shutting down.
 
-    Tasks on nodes that are down are ignored, because Swarm keeps reporting them as stopping for a day.
+    Tasks on nodes that are down are ignored, because Swarm keeps reporting them as shutting down for a day.
     """
     up = {id for id, node in snapshot.nodes.items() if node.state == "ready"}
     return any(t.desired_state != "running" and not t.is_over and t.node_id in up for t in tasks)

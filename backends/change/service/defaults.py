@@ -17,7 +17,7 @@ from backends.change.cli.numbers import parse_float32
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.spec import Spec
 
-# Members of a list have the path of the list.
+# Paths contain no list indexes: each item of a list has the same path as the list.
 _MOUNTS, _PRIVILEGES = (*CONTAINER, "Mounts"), (*CONTAINER, "Privileges")
 _RESOURCES, _RESTART = ("TaskTemplate", "Resources"), ("TaskTemplate", "RestartPolicy")
 _JOB = ("Mode", "ReplicatedJob")

@@ -1,6 +1,7 @@
-"""Converts a service spec to ``service create`` flags, so that the service can be duplicated or edited.
+"""Converts a service spec to ``docker service create`` flags, so that a form can show the service for duplicating or
+editing.
 
-Also converts edits of those flags to ``service update`` flags.
+Also converts the user's edits of those flags to a ``docker service update`` command.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from backends.change.service.requests import ServiceCreate, ServiceUpdate
 from backends.change.spec import nested
 from backends.model import Snapshot
 
-#: Flags that affect the command rather than the service; an edit passes them through.
+#: Flags that control how the command runs and are not stored in the service. They are copied to the update as they are.
 SENDING = ("detach", "quiet", "with-registry-auth", "no-resolve-image")
-#: Flags of create that no update can change, and why.
+#: Flags of ``service create`` whose values ``service update`` cannot change, each with its error message.
 FIXED = {
     "name": "A service cannot be renamed.",
     "mode": "A service's mode cannot be changed.",
@@ -99,12 +100,11 @@ def unreproduced_fields(spec: Mapping[str, Any], networks: Mapping[str, str] | N
 def update_of(
     name: str, before: Mapping[str, Any], edited: ServiceCreate, networks: Mapping[str, str] | None = None
 ) -> ServiceUpdate | tuple[FlagError, ...]:
-    """Converts the edits made in a service form to a ``service update`` request.
-
-    Returns errors instead if ``docker service update`` cannot make some of the edits.
+    """Converts the edits made in a service form to a ``docker service update`` command.
 
     ``before`` is the service's spec as fetched from the engine. ``edited`` is the form's content, expressed as a
-    ``service create`` request.
+    ``docker service create`` command. Returns errors instead if ``docker service update`` cannot make some of the
+    edits.
     """
     original = as_create(before, networks)
     flag_values: dict[str, list[str]] = {}
@@ -144,11 +144,10 @@ def _unset(flag: Flag) -> str:
 
 
 def before_equals(text: str) -> str:
-    """Returns the key of ``key=value``."""
     return text.partition("=")[0]
 
 
-#: Lists whose ``-add`` replaces the value with the same key, so that no ``-rm`` is needed first.
+#: Repeatable flags for which ``--NAME-add`` replaces the value with the same key, so no ``--NAME-rm`` is needed first.
 _MAPS = (
     *(name for name in LISTED if isinstance(CREATE[name].part, TextMap)),
     *("env", "ulimit", "generic-resource"),
@@ -208,7 +207,7 @@ def _removal(port: Mapping[str, Any]) -> str:
     return show_port({key: value for key, value in port.items() if key != "PublishedPort"})
 
 
-#: Flags that only work in pairs; each pair is written as a whole.
+#: Flags that depend on each other in pairs. If one flag of a pair is edited, both are sent with all their values.
 _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 

@@ -1,6 +1,7 @@
-"""The flags of ``docker service create`` and ``update``, in the order used by forms and rendered commands.
+"""Defines the flags of ``docker service create`` and ``docker service update``. Forms and generated command lines list
+the flags in this order.
 
-Each flag is declared once. Names, help, types and API versions are those of docker/cli 28.2
+Each flag is declared once for both commands. Names, help, types and API versions are those of docker/cli 28.2
 (``cli/command/service/opts.go``).
 """
 
@@ -60,7 +61,8 @@ def _listed(
     short: str = "",
     source: Source = Source.NONE,
 ) -> _Declared:
-    """Declares ``--NAME`` for create, and ``--NAME-add`` and ``--NAME-rm`` for update.
+    """Declares a repeatable flag: ``--NAME`` for ``service create``, and ``--NAME-add`` and ``--NAME-rm`` for ``service
+    update``.
 
     ``texts`` contains the help texts of those three flags, in that order.
     """
@@ -89,7 +91,9 @@ def _scalar(
 
 
 def _container(name: str, type: ValueType, key: str, help: str, **more: Any) -> Flag:
-    """Declares a flag that writes one field of ``ContainerSpec``."""
+    """Declares a ``docker service`` flag, such as ``--user``, that sets the field ``key`` of the service's
+    ``ContainerSpec``.
+    """
     return _scalar(name, type, more.pop("section", Section.CONTAINER), (*CONTAINER, key), help, **more)
 
 
@@ -98,9 +102,10 @@ def _resource(name: str, type: ValueType, path: Path, help: str, **more: Any) ->
 
 
 def _policy(path: Path, defaults: dict[str, Any], kept: tuple[str, ...], *flags: Flag) -> _Declared:
-    """Declares the flags that fill one object in the service spec: ``--restart-*`` fills ``RestartPolicy``.
+    """Declares a group of flags that set the fields of one object in the service spec. For example, the ``--restart-*``
+    flags set the fields of ``RestartPolicy``.
 
-    The fields in ``kept`` are sent to Docker even when they are zero.
+    The fields named in ``kept`` are sent to Docker even when they are zero.
     """
     keys = {flag.name: "".join(map(str.capitalize, flag.name.split("-")[1:])) for flag in flags}
     part = Policy(path, defaults, {flag.name: (keys[flag.name], flag.type.show) for flag in flags}, kept)

@@ -1,4 +1,7 @@
-"""Converts ``--mount`` between the CLI's long form and the engine's JSON (docker/cli ``opts/mount.go``)."""
+"""Converts between ``--mount`` values, such as ``type=volume,source=data,target=/data``, and the Engine API's JSON.
+
+Follows ``opts/mount.go`` in the docker/cli repository.
+"""
 
 from __future__ import annotations
 
@@ -139,8 +142,9 @@ def _check(mount: Spec) -> None:
 
 
 def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnostic]:
-    """Yields errors for mount types and options that the engine is too old to support. The engine would silently ignore
-    most of them.
+    """Yields an error for each mount type or option that the engine's API version is too old to support.
+
+    Without this check, the engine would silently ignore most such options.
     """
     kind = str(mount.get("Type", ""))
     yield from check_api_version(f"type={kind}", _TYPES_SINCE.get(kind, ""), api_version, flag, "choose another type")

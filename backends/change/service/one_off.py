@@ -1,7 +1,8 @@
-"""Builds and describes the ``docker service create`` command for a temporary copy of a service.
+"""Builds and describes the ``docker service create`` command for a temporary copy of a service, in which the user can
+open a shell or run a command.
 
 The copy has one task, which shares the service's data and networks but gets none of its traffic. Its main process is
-``sleep``, so it starts even if the service crashes, and it ends by itself if nobody removes it.
+``sleep``, so it starts even if the service's own program crashes, and it exits by itself if nobody removes it.
 """
 
 from __future__ import annotations
@@ -27,9 +28,10 @@ from backends.redaction import redacted_arguments
 from backends.state.relations import relations
 from backends.state.wording import listing, plural, short_image
 
-#: Hours after which the task of a copy ends.
+#: Hours after which the copy's ``sleep`` process exits.
 LIFETIME = 24
-#: The flags that a copy takes from its service. ``hostname`` is not among them: Docker's DNS server resolves it.
+#: The flags that a copy inherits from its service. ``hostname`` is left out because Docker's DNS server resolves host
+#: names, so the copy would receive traffic meant for the service.
 _KEPT = (
     *("env", "mount", "config", "secret", "constraint", "user", "group", "workdir", "read-only"),
     *("host", "dns", "dns-option", "dns-search", "cap-add", "cap-drop", "sysctl", "ulimit", "oom-score-adj"),
@@ -39,7 +41,7 @@ _KEPT = (
 #: Templates that name the service, such as ``{{.Service.Name}}`` or ``{{index .Service.Labels "tier"}}``.
 _SERVICE_TEMPLATE = re.compile(r'\{\{\s*(?:\.Service\.(Name|ID)|index\s+\.Service\.Labels\s+"([^"]*)")\s*\}\}')
 _SLOT_TEMPLATE = re.compile(r"\{\{\s*\.Task\.Slot\s*\}\}")
-#: Templates that remain after ``expanded``, and have another value in the copy than in any task of the service.
+#: Templates that ``expanded`` does not replace, and whose value in the copy differs from that in the service's tasks.
 _OWN_TEMPLATE = re.compile(r"\{\{[^}]*\.(?:Service\b|Task\.(?:Name|ID))")
 _REMOTE = ("nfs", "nfs4", "cifs", "ceph", "glusterfs")
 #: Docker's limit for the name of a service.
@@ -52,7 +54,12 @@ def copy_name(service: Service, token: str) -> str:
 
 
 def expanded(text: str, service: Service) -> str:
-    """Fills in the templates that name the service. Left to Swarm, they would lead to the copy's own, empty volumes."""
+    """Replaces Swarm templates in ``text``, such as ``{{.Service.Name}}``, with their values for ``service``.
+    ``{{.Task.Slot}}`` becomes 1.
+
+    This is needed when creating a temporary copy of a service. Swarm would expand the templates with the copy's name,
+    so a volume called ``{{.Service.Name}}-data`` would be a new, empty one instead of the original's.
+    """
 
     def value(match: re.Match[str]) -> str:
         return {"Name": service.name, "ID": service.id}[match[1]] if match[1] else service.labels.get(match[2], "")
@@ -61,17 +68,26 @@ def expanded(text: str, service: Service) -> str:
 
 
 def _is_own_volume(mount: MountSpec, service: Service) -> bool:
-    """Returns whether a copy gets a new volume for a mount: it is anonymous, or named after its task."""
+    """Returns whether a temporary copy of ``service`` would get a new, empty volume for ``mount`` instead of sharing
+    the service's data.
+
+    That is the case for an anonymous volume, and for a volume named with a template such as ``{{.Task.ID}}``.
+    """
     return mount.type == "volume" and (not mount.source or bool(_OWN_TEMPLATE.search(expanded(mount.source, service))))
 
 
 def shared_mounts(service: Service) -> list[MountSpec]:
-    """Returns the mounts whose data a copy shares with the service: all but tmpfs and each task's own volumes."""
+    """Returns the mounts whose data a temporary copy of ``service`` would share with the original.
+
+    These are all mounts except tmpfs mounts and volumes that are created separately for each task.
+    """
     return [mount for mount in service.mounts if mount.source and not _is_own_volume(mount, service)]
 
 
 def local_mounts(service: Service) -> list[MountSpec]:
-    """Returns the shared mounts whose data differs from node to node."""
+    """Returns the bind mounts and node-local volumes that a temporary copy of ``service`` would share with the
+    original. Their data depends on which node the copy runs on.
+    """
     return [
         mount
         for mount in shared_mounts(service)
@@ -83,9 +99,10 @@ def local_mounts(service: Service) -> list[MountSpec]:
 def copy_request(
     service: Service, spec: Spec, names: Mapping[str, str], name: str, node: Node, *, registry_auth: bool
 ) -> ServiceCreate:
-    """Returns the command that creates a copy of ``service``, whose raw spec is ``spec``, on ``node``.
+    """Returns the ``docker service create`` command for a temporary copy of ``service`` that runs on ``node``.
 
-    ``names`` maps the IDs of its networks to their names.
+    ``spec`` is the service's spec as the API returns it, and ``name`` is the name of the copy. ``names`` maps network
+    IDs to network names.
     """
     original = as_create(spec, names).options
     values = {flag: original.values(flag) for flag in _KEPT}
@@ -115,15 +132,18 @@ def _expanded_mount(text: str, service: Service) -> str:
     mount = CREATE["mount"].type.parse(text)
     paths = {key: expanded(mount[key], service) for key in ("Source", "Target") if key in mount}
     if mount.get("Type", "volume") == "volume" and _OWN_TEMPLATE.search(paths.get("Source", "")):
-        # An anonymous volume is as empty, but is removed with the copy.
+        # This volume would be new and empty anyway. Make it anonymous, so that it is removed with the copy.
         return CREATE["mount"].type.show({"Type": "volume", "Target": paths["Target"]})
     return CREATE["mount"].type.show({**mount, **paths})
 
 
 def with_main_process(request: ServiceCreate, name: str, command: ExecRequest) -> ServiceCreate:
-    """Returns ``request`` with ``command`` in the place of ``sleep``, for an image that has none.
+    """Changes the ``docker service create`` command for a temporary copy of a service so that it runs the user's
+    ``command`` as its main process.
 
-    The command's output is then read from the log. The driver ``local`` keeps bytes that are not UTF-8.
+    Normally the main process is ``sleep``, and the user's command is run with ``docker exec``. This is the fallback for
+    images that have no ``sleep`` command. The output is then read from the logs, which use the ``local`` log driver
+    because it preserves bytes that are not valid UTF-8.
     """
     values = dict(request.options.items)
     values |= {
@@ -145,7 +165,10 @@ def describe(
     *,
     has_data: bool,
 ) -> PlanSummary:
-    """Describes a copy on ``node``. ``has_data`` says whether that node is known to have the service's local data."""
+    """Returns the preview that the user confirms before a temporary copy of ``service`` is started on ``node``.
+
+    ``has_data`` is true if that node is known to have the data of the service's local volumes and bind mounts.
+    """
     program = f"Runs {quoting.join(redacted_arguments(command))}" if command else "Opens a shell"
     main = (
         f"{program} in a temporary copy of {service.name} on {node.name}, with its image "
@@ -153,14 +176,15 @@ def describe(
         f"The entrypoint does not run. The copy gets no traffic, and {service.name} is not changed.",
     )
     networks = [names.get(network.target, network.target) for network in service.networks]
+    fallback = "if the image has no `sleep` command, yours runs as the main process, without stdin or a time limit"
     facts = (
         *(("shares", _mount_text(mount, service)) for mount in shared_mounts(service)),
         ("networks", listing(networks, 8)),
         ("secrets", listing([name for name, _ in service.secrets], 8)),
         ("configs", listing([name for name, _ in service.configs], 8)),
         ("omits", "published ports, aliases, host name, labels, health check and reservations"),
-        ("ends", f"it is removed afterwards; its task ends after {LIFETIME} hours at the latest"),
-        ("no sleep", "if the image lacks sleep, the command is the main process: no input, no limit" * bool(command)),
+        ("ends", f"the copy is removed afterwards; its task runs for at most {LIFETIME} hours"),
+        ("fallback", fallback * bool(command)),
     )
     cautions = tuple(_cautions(service, spec, snapshot, names, node, has_data))
     return PlanSummary(f"Run a copy of {service.name}", main, cautions=cautions, facts=tuple(f for f in facts if f[1]))
@@ -187,15 +211,16 @@ def _cautions(
         else:
             yield f"{service.name} is not known to have run on {node.name}: {sources(local)} may be empty there."
     if empty := [mount.target for mount in service.mounts if _is_own_volume(mount, service)]:
-        yield f"Each task has its own volume at {listing(empty, 8)}: in the copy, it lacks the data of {service.name}."
+        yield f"Each task has its own volume at {listing(empty, 8)}: the copy does not see {service.name}'s data there."
     if varying := [v.partition("=")[0] for v in service.env if _OWN_TEMPLATE.search(expanded(v, service))]:
-        yield f"Templates give the copy its own value of {listing(varying, 8)}."
+        variables = listing(varying, 8)
+        yield f"These variables use Swarm templates such as {{{{.Task.ID}}}}, so they differ in the copy: {variables}."
     if any(names.get(network.target) == "host" for network in service.networks):
         yield f"The copy is on the host network: a server that you start in it listens on {node.name} itself."
     paths = unreproduced_fields(spec, names)
     lost = [p for p in paths if p[: len(CONTAINER)] == CONTAINER and p[len(CONTAINER)] in ("Privileges", "Mounts")]
     if lost:
-        yield f"The copy differs in what docker service create cannot set: {listing([*map(path_label, lost)], 6)}."
+        yield f"The copy lacks settings that docker service create cannot set: {listing([*map(path_label, lost)], 6)}."
     if any(variable.startswith("VIRTUAL_HOST=") for variable in service.env):
         yield "A proxy that routes by the variable VIRTUAL_HOST may send requests to the copy."
     if others := sorted(s.name for s in snapshot.services.values() if s.labels.get(ONE_OFF_LABEL) == service.name):

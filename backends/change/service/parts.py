@@ -1,6 +1,7 @@
-"""``SpecPart``, the interface for applying flags to a service spec, and its generic implementations.
+"""Converts between ``docker service`` flags and the fields of a service spec.
 
-Each ``SpecPart`` handles one flag or a few related ones.
+Defines the ``SpecPart`` interface and its general-purpose implementations. Each ``SpecPart`` handles one flag or a few
+related ones.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ FlagValues = Mapping[str, Sequence[Any]]
 #: Command-line values of ``service create`` flags, by flag name.
 FlagTexts = Mapping[str, Sequence[str]]
 Path = tuple[str, ...]
-#: Paths of a service's spec.
+#: Paths to two frequently used objects in a service spec.
 CONTAINER: Path = ("TaskTemplate", "ContainerSpec")
 RESOURCES: Path = ("TaskTemplate", "Resources")
 
@@ -34,18 +35,26 @@ def parent(spec: Spec, path: Path) -> Spec:
 
 @dataclass(slots=True)
 class Build:
-    """A service spec under construction. IDs of networks, secrets and configs are resolved afterwards."""
+    """A service spec that is being built from ``docker service create`` or ``update`` flags.
+
+    Networks, secrets and configs are collected separately, by name. They are added to the spec later, once their IDs
+    have been looked up.
+    """
 
     spec: Spec
     env: CommandEnvironment
     updating: bool = False
     warnings: list[str] = field(default_factory=list)
-    """Warnings about flags that have no effect, which the CLI ignores silently."""
+    """Warnings for the user, such as about flags that the docker CLI would silently ignore."""
     networks: list[Spec] = field(default_factory=list)
-    """Network attachments to add, in the order typed. Their targets are still names rather than IDs."""
+    """The networks to attach the service to, in command-line order. Each ``Target`` is still the name that the user
+    typed, not yet a network ID.
+    """
     networks_removed: list[str] = field(default_factory=list)
     references: dict[str, list[Spec]] = field(default_factory=lambda: {"secret": [], "config": []})
-    """Secrets and configs to add, without IDs."""
+    """The secrets and configs to add to the service, under the keys ``secret`` and ``config``. Their IDs have not been
+    looked up yet.
+    """
 
     @property
     def task(self) -> Spec:
@@ -112,9 +121,13 @@ class Scalar:
     path: Path
     show: Callable[[Any], str] = str
     send_empty: bool = False
-    """Whether an empty value is sent instead of omitted, as for a pointer field in Go."""
+    """Whether a zero, false or empty value is written to the spec instead of being omitted. This is needed for fields
+    where Docker treats zero differently from unset, such as ``StopGracePeriod``.
+    """
     lowered: bool = False
-    """Whether ``create`` converts the value to lower case (``update`` does not)."""
+    """Whether the flag's value is converted to lower case in ``docker service create``. It is never converted in
+    ``docker service update``.
+    """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         value = flag_values[self.flag][-1]
@@ -156,9 +169,11 @@ class Policy:
     path: Path
     defaults: Mapping[str, Any]
     fields: Mapping[str, tuple[str, Callable[[Any], str]]]
-    """Maps each flag to (spec key, formatter)."""
+    """Maps each flag's name to the spec field that it sets, and to a function that formats the field's value for the
+    command line.
+    """
     kept: tuple[str, ...] = ()
-    """Keys that are sent even when zero."""
+    """The spec fields that are sent to Docker even when their value is zero, such as ``Parallelism``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         parent = build.parent(self.path)
@@ -174,10 +189,11 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Converts part of a service spec, such as ``UpdateConfig``, back into CLI flags, omitting defaults.
+        """Converts one object of a service spec, such as ``UpdateConfig``, back into CLI flags, omitting default
+        values.
 
-        If all values are defaults, one flag is kept: without any, a service created from the flags would lack that
-        part.
+        If all values are defaults, one flag is still returned. Otherwise a service created from the flags would not
+        have the object at all.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
@@ -201,8 +217,8 @@ class TextList:
     flag: str
     path: Path
     siblings: tuple[str, ...] = ()
-    """Keys of other lists in the same spec object, such as ``DNSConfig``, that are also sorted and deduplicated when an
-    update changes this list.
+    """The other lists in the same spec object. For ``Nameservers`` in ``DNSConfig``, these are ``Options`` and
+    ``Search``. When an update changes this list, they are sorted and deduplicated too.
     """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
@@ -238,8 +254,8 @@ def _sorted(key: str, values: Iterable[str]) -> list[str]:
 
 @dataclass(frozen=True)
 class TextMap:
-    """Handles a repeatable ``NAME=VALUE`` flag that fills a map in a service spec, such as ``--label``. The last value
-    for a name wins.
+    """Converts between a repeatable ``NAME=VALUE`` flag, such as ``--label``, and a map in a service spec. If a name is
+    given twice, the last value wins.
     """
 
     flag: str

@@ -97,7 +97,7 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
         lines.append(_scaled(request.name, replicas(target.before), count, rolls_out))
     facts = _failure_facts(checked_service(as_object(target.after)).service.update_config) if rolls_out else ()
     if service is not None and service.stack and not only_restarts:
-        facts += (("stack", f"the next deploy of {service.stack} can revert this: edit its file too"),)
+        facts += (("stack", f"the next deploy of {service.stack} can revert this: edit its Compose file too"),)
     values = changed_values(field_changes, network_names(snapshot))
     values += reordered_values(as_object(target.before), as_object(target.after))
     return PlanSummary(title, tuple(lines), facts=facts, values=values)
@@ -141,7 +141,8 @@ def _rolls_back(compiled: Compiled) -> bool:
 
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
-    """Predicts the cluster's state after ``docker service update``. Only ``--publish-rm`` is simulated.
+    """Returns a copy of the cluster state ``snapshot`` without the ports that ``docker service update --publish-rm``
+    would unpublish. Other flags are ignored.
 
     If no ingress port remains, the service also loses its virtual IP on the ingress network.
     """
@@ -157,13 +158,15 @@ def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
 
 
 def task_count(service: Service, snapshot: Snapshot) -> int:
-    """Returns how many tasks a service runs or is meant to run, for previews of a change."""
+    """Returns how many tasks a service currently has, for messages such as "Restarts the 3 tasks of web". If it has
+    none, returns its desired number of tasks.
+    """
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if not t.is_over and t.desired_state == "running"]
     return len(tasks) or service.running or service.desired
 
 
 def _restart_line(config: RolloutConfig | None, name: str, count: int, total: int) -> str:
-    """Describes how many of a service's tasks restart, and in what batches."""
+    """Returns a sentence such as ``Restarts the 3 tasks of web, one at a time, stopping the old one first.``"""
     if count < total:
         tasks = f"{count} of the {total} tasks"
     else:
@@ -178,12 +181,14 @@ def _restart_line(config: RolloutConfig | None, name: str, count: int, total: in
 
 #: Flags of ``service update`` that do not restart tasks.
 _NO_RESTART = ("label-", "update-", "rollback-", "replicas", *SENDING)
-#: Command options, and flags that get their own line in the plan.
+#: Flags left out of the list of changed settings: they either do not change the service, or are described separately.
 _NOT_LISTED = frozenset({"image", "replicas", "force", *SENDING})
 
 
 def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> PlanSummary:
-    """Describes a ``service update`` from its flags alone, for use before the service's spec is fetched."""
+    """Describes what ``docker service update`` will do, using only its flags. Shown until the service's spec has been
+    fetched.
+    """
     options, name = request.options, request.name
     details: list[str] = []
     entrypoint = options.text("entrypoint") or " ".join(service.command if service is not None else ())

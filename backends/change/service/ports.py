@@ -1,6 +1,7 @@
-"""Converts ``--publish`` between its short and long forms and the engine's port configs.
+"""Converts between ``--publish`` values and the Engine API's ``PortConfig`` objects.
 
-Follows docker/cli ``opts/swarmopts/port.go`` and docker/go-connections ``nat``.
+Supports both the short syntax (``8080:80``) and the long syntax (``published=8080,target=80``). Follows
+``opts/swarmopts/port.go`` in docker/cli, and ``nat`` in docker/go-connections.
 """
 
 from __future__ import annotations
@@ -21,7 +22,9 @@ _PROTOCOLS = ("tcp", "udp", "sctp")
 
 
 def parse_ports(value: str) -> list[Spec]:
-    """Parses one ``--publish`` value into port configs; a range produces several. Raises ``BadValue``."""
+    """Parses one ``--publish`` value into the API's ``PortConfig`` objects. A port range gives one object per port.
+    Raises ``BadValue``.
+    """
     return [_long(value)] if _LONG.search(value) else _short(value)
 
 

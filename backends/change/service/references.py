@@ -26,10 +26,11 @@ _ADDRESSES = {"ip": "IPv4Address", "ip6": "IPv6Address", "mac-address": "MacAddr
 
 
 def parse_attachment(value: str, for_container: bool = False) -> Spec:
-    """Parses a ``--network`` value into a network attachment, without resolving the network's name. Raises
+    """Parses a ``--network`` value, such as ``name=front,alias=web``, into the Engine API's format. Raises
     ``BadValue``.
 
-    Options that services do not support, such as ``ip``, are kept only with ``for_container``.
+    The network's name is not converted to its ID. Options that services do not support, such as ``ip``, are dropped
+    unless ``for_container`` is true.
     """
     if not _LONG.search(value):
         return {"Target": value}
@@ -74,7 +75,7 @@ def _priority(text: str) -> int:
 
 
 def show_attachment(attachment: Any) -> str:
-    """Formats a network attachment as a ``--network`` value: the name, or the long form if it has options."""
+    """Formats a network attachment as a ``--network`` value, such as ``front`` or ``name=front,alias=web``."""
     fields = [f"alias={alias}" for alias in attachment.get("Aliases") or ()]
     fields += [f"driver-opt={k}={v}" for k, v in (attachment.get("DriverOpts") or {}).items()]
     fields += [f"{key}={attachment[name]}" for key, name in _ADDRESSES.items() if attachment.get(name)]
@@ -108,13 +109,13 @@ class NetworkPart:
 
 @dataclass(frozen=True)
 class ReferencePart:
-    """Handles ``--secret`` or ``--config``, depending on ``flag``."""
+    """Converts between a service spec and either ``--secret`` or ``--config``. ``flag`` is ``secret`` or ``config``."""
 
     flag: str
 
     @property
     def name(self) -> str:
-        """The spec key for the name of a referenced object: ``SecretName`` or ``ConfigName``."""
+        """The field that holds a secret's or config's name in a service spec: ``SecretName`` or ``ConfigName``."""
         return f"{self.flag.capitalize()}Name"
 
     @property

@@ -1,4 +1,4 @@
-"""The commands of ``docker service``: arguments and flags."""
+"""Defines the arguments and flags of the ``docker service`` subcommands."""
 
 from __future__ import annotations
 

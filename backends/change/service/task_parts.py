@@ -46,7 +46,9 @@ class ModePart:
         assign(ensure_dict(build.task, "Placement"), "MaxReplicas", max_per_node)
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Changes the replica counts; the mode itself cannot change."""
+        """Applies ``--replicas`` and ``--replicas-max-per-node`` to an existing service's spec. A service's mode cannot
+        be changed.
+        """
         if "replicas" in flag_values:
             mode = nested(build.spec, "Mode", "Replicated")
             if mode is None:
@@ -98,7 +100,9 @@ class LogPart:
 
 
 class PreferencePart:
-    """Handles ``--placement-pref``, whose values keep their order."""
+    """Converts between a service spec and ``--placement-pref``. The order of the preferences matters, so it is
+    preserved.
+    """
 
     _path = ("TaskTemplate", "Placement", "Preferences")
 
@@ -136,7 +140,7 @@ class GenericResourcePart:
         added, removed = flag_values.get("generic-resource-add", ()), flag_values.get("generic-resource-rm", ())
         present = {*map(resource_kind, before), *(text.partition("=")[0] for text in added)}
         for kind in removed:
-            # The CLI also fails on a kind that it has just removed.
+            # The docker CLI also fails if the same kind is removed twice.
             if kind not in present or removed.count(kind) > 1:
                 message = f"could not find generic-resource `{kind}` to remove it"
                 raise refuse(message, "generic-resource-rm", "use a resource that the service has")
