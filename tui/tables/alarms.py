@@ -47,7 +47,7 @@ def _condition(rule: Rule) -> str:
 
 
 def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Detail:
-    """Describes an alarm: its reason, its rule, the notifications sent, and how to mute it."""
+    """Renders the detail pane for an alarm: its reason, its rule, the notifications sent, and how to mute it."""
     rule = alarms.rule_of(alarm)
     if not rule.channels:
         fired = "no (its rule sends no notifications)"
@@ -124,7 +124,7 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
 
 
 def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
-    """Returns the definition of the alarms table. ``alarms`` returns the session's current alarms."""
+    """Returns the definition of the alarms table. The callback ``alarms`` returns the current alarms and rules."""
 
     def state(alarm: Alarm, ctx: RenderContext) -> Line:
         return _state(alarm, alarms(), ctx.now)
@@ -158,5 +158,5 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
     )
 
 
-#: The table without a session, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 ALARMS: TableSpec[Alarm] = alarms_table(Alarms)

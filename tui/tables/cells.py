@@ -18,7 +18,7 @@ Sort = Callable[[R, RenderContext], SortKey]
 
 
 class ColumnOptions(TypedDict, total=False):
-    """Optional fields of ``Column``."""
+    """The keyword arguments that the functions in this module pass on to ``Column``."""
 
     align: Align
     truncate: Truncation
@@ -47,13 +47,16 @@ def text_column(
 def name_column(
     id: str, title: str, width: int, cell: Cell[R], sort: Sort[R] | None = None, **options: Unpack[ColumnOptions]
 ) -> Column[R]:
-    """Returns the column that names a row: never dropped, cut in the middle, and sorted with ``N``."""
+    """Returns the table column that shows each row's name.
+
+    By default, the column is never hidden, long names are truncated in the middle, and the ``N`` key sorts by it.
+    """
     options = {"truncate": "m", "keep": True, "sort_key": "N", **options}
     return Column(id, title, width, cell, sort or cell, **options)
 
 
 def time_column(id: str, title: str, cell: Cell[R], sort: Sort[R], **options: Unpack[ColumnOptions]) -> Column[R]:
-    """Returns a column of times, such as ``Nov 23 14:32``, that sorts newest first with ``B``."""
+    """Returns a table column of times, such as ``Nov 23 14:32``. The ``B`` key sorts by it, newest first."""
     options = {"keep": True, "sort_key": "B", "descending": True, **options}
     return Column(id, title, 12, cell, sort, **options)
 
@@ -85,7 +88,10 @@ def count_column(
     cell: Cell[R] | None = None,
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
-    """Returns a table column of counts or sizes that sorts largest first. ``cell`` overrides the format."""
+    """Returns a table column of counts or sizes that sorts largest first.
+
+    ``count`` returns a row's number. Pass ``cell`` to show the number as something other than a plain integer.
+    """
     options = {"align": "r", "descending": True, **options}
     return Column(id, title, width, cell or (lambda r, ctx: count_cell(int(count(r, ctx)))), count, **options)
 
@@ -135,5 +141,5 @@ def node_cell(node_id: str, ctx: RenderContext) -> Line:
 
 
 def labels_text(labels: Mapping[str, str]) -> str:
-    """Returns ``a=b c=d`` sorted by key, as matched by the ``label=`` filter."""
+    """Formats Docker labels as ``a=b c=d``, sorted by key. The ``label=`` filter searches this text."""
     return " ".join(f"{key}={value}" for key, value in sorted(labels.items()))

@@ -34,7 +34,7 @@ class ContainerRow(Value, frozen=True, kw_only=True):
 
     @property
     def suffix(self) -> str:
-        """The suffix that tells apart stopped containers of the same replica, as in ``web.2.k3f9``.
+        """The suffix that distinguishes stopped containers of the same replica, such as ``.k3f9`` in ``web.2.k3f9``.
 
         It is a dot and the first four characters of the task ID. Empty unless the container is stopped and belongs to a
         task.

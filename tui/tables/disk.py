@@ -1,4 +1,4 @@
-"""Docker's disk usage per node, fullest first, and what a prune would reclaim."""
+"""The table of Docker's disk usage on each node, fullest first, with the space that a prune would reclaim."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 _GIB = 1 << 30
 #: Fraction of a disk at which it counts as nearly full.
 _FULL = 0.9
-#: What a prune removes, and the side effect; volumes are not pruned.
+#: (key in ``DiskUse.freed``, label, side effect) for each type of object that a prune removes. Volumes are not pruned.
 _PARTS = (
     ("cache", "build cache record", "next build is slower"),
     ("image", "unused image", "must be pulled again"),
@@ -32,7 +32,7 @@ _PARTS = (
 
 
 def _amount(id: str, title: str, width: int, of: Callable[[DiskUse], int], drop: int = 99) -> Column[DiskUse]:
-    """Returns a column that shows bytes as GiB, or a dot for zero."""
+    """Returns a table column that shows the byte count ``of(row)`` in GiB, or a dot for zero."""
 
     def cell(use: DiskUse, _: RenderContext) -> str:
         return f"{of(use) / _GIB:,.1f}" if of(use) else "·"
@@ -109,8 +109,8 @@ def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
 def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True) -> TableSpec[DiskUse]:
     """Returns the definition of the disk usage table.
 
-    ``uses`` returns each node's measurements, or ``None`` while loading. If ``disks`` is false, the columns for the
-    size of the node's disk are omitted.
+    ``uses`` returns each node's disk usage, or ``None`` while loading. If ``disks`` is false, the table omits the two
+    columns that show how full each node's file system is.
     """
     disk_columns: tuple[Column[DiskUse], ...] = (
         Column("disk", "DISK", 13, lambda r, ctx: _gauge(r, 13), _fullest_first, drop_order=2),
@@ -136,7 +136,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         filters={"name": lambda r, ctx: r.node},
         fault=lambda r, ctx: _used_fraction(r) >= _FULL,
         detail=_detail,
-        note=lambda ctx, p: "measured, in GiB",
+        note=lambda ctx, p: "measured; sizes in GiB",
         footer=lambda ctx, p, cells: _footer(uses() or (), cells),
         empty=("No node could be measured.", "Press ^r to retry."),
         needs=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.CONTAINER, Kind.SERVICE}),
@@ -144,5 +144,5 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
     )
 
 
-#: The table without a session, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 DISK: TableSpec[DiskUse] = disk_table(lambda: ())

@@ -1,4 +1,7 @@
-"""The events table, newest first. Unlike other tables it is built from the event log, not the snapshot."""
+"""The table of Docker events, newest first.
+
+Its rows come from dnet-tui's event log, whereas most tables are built from the current state of the cluster.
+"""
 
 from __future__ import annotations
 
@@ -35,19 +38,22 @@ _REBUILD_THRESHOLD = 1000
 
 
 class EventRow(Value, frozen=True, kw_only=True):
-    """An event with a sequence number in order of arrival."""
+    """A row of the events table: a Docker event and its sequence number, in order of arrival."""
 
     number: int
     event: Event
 
     @property
     def key(self) -> Key:
-        """A synthetic key that identifies this event's table row."""
+        """The key that identifies this table row. It uses the sequence number, because events have no ID."""
         return Key(Kind.ENGINE, f"event/{self.number}")
 
     @property
     def is_mark(self) -> bool:
-        """Whether the row marks a gap, disconnect or reconnect of the event stream."""
+        """Whether the row is a notice from dnet-tui instead of a Docker event.
+
+        Such a notice says that events may be missing, or that the event stream was disconnected or reconnected.
+        """
         return self.event.source in (EventSource.GAP, EventSource.STREAM)
 
 
@@ -106,10 +112,13 @@ class _EventRows:
             self._last_gap = max(self._last_gap or 0.0, *times)
 
     def footer(self, ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-        """Says which events are missing, even if the rows that mark them are filtered out or far down the list."""
+        """Renders the notes below the events table, which say from which nodes and before what time events are missing.
+
+        The table has rows about missing events too, but those may be filtered out or scrolled out of view.
+        """
         rows = list(unconnected_summary(ctx, location, "events", cells))
         if self._last_gap is not None:
-            text = f"events before {clock(self._last_gap, ctx.now)} are incomplete; :timeline reconstructs the past"
+            text = f"events before {clock(self._last_gap, ctx.now)} are incomplete; see :timeline for that period"
             rows.append(line(bullet("look"), (text, "muted")))
         return [*rows, line(("* detected by polling: engines send no event for it", "faint"))]
 
@@ -119,7 +128,7 @@ class _EventRows:
         return EventRow(number=number, event=event) if event is not None and _in_scope(event, location) else None
 
     def detail(self, row: EventRow, ctx: RenderContext, cells: int) -> Detail:
-        """Describes an event in full, along with related earlier and later events."""
+        """Renders the detail pane for an event, including related events from 10 seconds before to 10 seconds after."""
         event = row.event
         sheet = Sheet(ctx, cells)
         sheet.fact("action", event_action(event))
@@ -206,7 +215,10 @@ def _precise_time(time: float, ctx: RenderContext) -> Line:
 def _column(
     id: str, width: int, text: Callable[[Event, Snapshot], str], style: str, **options: Unpack[ColumnOptions]
 ) -> Column[EventRow]:
-    """Returns a text column that shows dashes in the rows that mark a gap or reconnect."""
+    """Returns a text column of the events table.
+
+    In rows that report missing events or a change in the event stream's connection, the column shows dashes instead.
+    """
 
     def cell(row: EventRow, ctx: RenderContext) -> Line:
         return ((sym("gap") * width, "warn"),) if row.is_mark else ((text(row.event, ctx.snapshot), style),)
@@ -215,7 +227,7 @@ def _column(
 
 
 def _time(row: EventRow, ctx: RenderContext) -> Line:
-    """Formats an event's local time with milliseconds, or its date if it is a day old."""
+    """Formats an event's local time: with milliseconds if the event is recent, or with the date if it is older."""
     text = clock(row.event.at, ctx.now)
     return line((text, "muted"), (f".{int(row.event.at * 1000) % 1000:03d}" if text[2] == ":" else "", "faint"))
 
@@ -305,5 +317,5 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
     )
 
 
-#: The table without a log, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 EVENTS: TableSpec[EventRow] = events_table(NoEvents())

@@ -80,9 +80,10 @@ def files_table(
     content: Callable[[Entry], FileContent | str | None] = lambda _: None,
     footer: Callable[[RenderContext, int], Sequence[Line]] = lambda _, __: (),
 ) -> TableSpec[Entry]:
-    """Returns the definition of the table that lists a container's directory.
+    """Returns the definition of the table that lists a directory in a container.
 
-    ``content`` returns a file's preview, a message that explains why there is none, or ``None`` if it is not loaded.
+    The callback ``content`` provides the preview of a file. It returns the file's content, or a message that explains
+    why there is no preview, or ``None`` if the file has not been read yet.
     """
     return TableSpec(
         id="files",
@@ -109,9 +110,8 @@ def files_table(
 
 
 def entry_path(folder: str, name: str) -> str:
-    """Returns the normalised path of ``name`` in the directory ``folder``."""
     return posixpath.normpath(posixpath.join(folder, name))
 
 
-#: The table without a container, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 FILES: TableSpec[Entry] = files_table(lambda: ())

@@ -23,7 +23,7 @@ from tui.text.fit import wrapped
 from tui.text.span import Line
 from tui.text.symbols import health_state
 
-#: Minimum width of WHAT in a narrow pane, where it takes priority over SINCE and KIND.
+#: Minimum width of the message column in a narrow pane. The ``since`` and ``kind`` columns are hidden to make room.
 _WHAT = 45
 
 
@@ -31,7 +31,9 @@ class FindingRow(Value, frozen=True, kw_only=True):
     """A row of the "Needs attention" list: one detected problem and its position in the list."""
 
     key: Key
-    """Unique row key: the key of the finding's object, unless another row already uses that key."""
+    """Identifies the row. This is the key of the Docker object that has the problem, or a generated key if that object
+    already has a row for another problem.
+    """
     position: int
     finding: Finding
 
@@ -47,7 +49,7 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterable[FindingRow]:
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
-    # ``kinds`` too: a newer listing can change the state of a service without changing an object.
+    # Check ``kinds`` too: loading the task list can change a service's state even if no object has changed.
     return None if changes.keys or changes.links or changes.kinds else ()
 
 
@@ -71,7 +73,10 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
 
 
 def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders the expanded row of a problem: its error message, and the key for a rollback if one is suggested."""
+    """Returns the lines shown below the selected problem when the "Needs attention" list is narrow.
+
+    They contain the error message and, if a rollback is suggested, the key hints.
+    """
     f = row.finding
     rows = wrapped(f.error, max(cells, 20))
     return [*rows, suggestion_line(f, ctx)] if "rollback" in f.suggestions else rows
@@ -106,7 +111,7 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
-    """Returns a (title, text) to show instead of "No problems" if not everything has been checked.
+    """Returns a (title, text) to show instead of "No problems" if not everything has been checked; otherwise ``None``.
 
     For example, tasks are still loading, or this node is a worker and cannot see the rest of the swarm.
     """

@@ -18,7 +18,7 @@ from tui.text.symbols import state_of
 
 #: Columns taken from the nodes table.
 _COLUMN_IDS = ("name", "role", "state", "availability", "tasks", "cpu", "memory")
-#: Cells in front of the tasks.
+#: Indentation of the task symbols, in characters.
 _INDENT = 4
 
 

@@ -15,15 +15,15 @@ from tui.tables.spec import TableSpec
 #: Needed in every list: the header counts nodes and services, and details show network names.
 ALWAYS = frozenset({Kind.NODE, Kind.SERVICE, Kind.NETWORK})
 
-#: Views that need every node's engine: they show each node's connection, or data from all nodes.
+#: Views that need a connection to every node, because they show the connection status or data from all nodes.
 ALL_NODE_VIEWS = frozenset({"nodes", "networks", "endpoints", "events"})
 
-#: Views that count network addresses. Only tasks reveal who holds an address, so each service's tasks are read once;
+#: Views that count used IP addresses. An exact count needs the tasks, so each service's tasks are read once;
 #: otherwise a count could be an estimate in one view and exact in the next. With more than ``MAX_SERVICES`` services,
 #: all views show an estimate until the tasks have been read.
 ADDRESS_COUNT_VIEWS = frozenset({"overview", "networks"})
 MAX_SERVICES = 50
-#: Above this many tasks, full listings are so infrequent that the visible tasks are requested separately.
+#: Above this many tasks, the full task list is refreshed so rarely that the visible tasks are requested separately.
 MANY_TASKS = 200
 
 
@@ -32,14 +32,14 @@ def interest_of(
 ) -> Interest:
     """Returns which cluster data to keep refreshing while a table is shown.
 
-    For example, the services table needs all services, plus the tasks of those on screen.
+    For example, the services table needs all services, plus the tasks of the services that are on screen.
     """
     services = {key.id for key in location.scope if key.kind is Kind.SERVICE}
     networks = {key.id for key in location.scope if key.kind is Kind.NETWORK}
-    # The drilled-into object is needed too: a container lists its own networks.
+    # Also refresh the object that the user drilled into. For example, a container's networks come from the container.
     kinds = set(spec.needs | ALWAYS | {key.kind for key in location.scope} & LOCAL_KINDS)
     if services and Kind.TASK in kinds:
-        # The tasks of these services are enough: a whole listing may be 10,000 rows.
+        # The tasks of these services are enough; the full task list may have 10,000 rows.
         kinds.discard(Kind.TASK)
     if location.view in ALL_NODE_VIEWS:
         kinds.add(Kind.ENGINE)
@@ -47,7 +47,7 @@ def interest_of(
     if snapshot is not None and len(tasks := snapshot.tasks) > MANY_TASKS:
         services |= {tasks[key.id].service_id for key in visible if key.kind is Kind.TASK and key.id in tasks} - {""}
     if location.view == "networks":
-        # Standalone containers hold addresses too, and appear in no other listing.
+        # Standalone containers use IP addresses too, and they appear only in the container list.
         kinds.add(Kind.CONTAINER)
     if location.view in ADDRESS_COUNT_VIEWS and snapshot is not None and len(snapshot.services) <= MAX_SERVICES:
         services |= services_without_tasks_read(snapshot)
@@ -58,7 +58,7 @@ def interest_of(
             networks.add(cursor.id)
         elif cursor.kind is Kind.STACK and snapshot is not None:
             services |= {one.id for one in snapshot.services.values() if one.stack == cursor.id}
-    # The metrics of other lists are not load metrics.
+    # Test for "cpu", because ``measures`` can also hold numbers that are not resource usage, such as address counts.
     load = "cpu" in spec.measures or location.view == "overview"
     tracked = frozenset(history_key(snapshot, key) for key in visible) if load and snapshot is not None else frozenset()
     return Interest(frozenset(kinds), frozenset(services), frozenset(networks), load=load, visible=tracked - {""})

@@ -36,7 +36,7 @@ _OUTCOMES = {
 
 
 def outcome_line(entry: JournalEntry) -> Line:
-    """Formats the result of a command in the log of changes, such as ``✓ done``."""
+    """Formats the result of a command in dnet-tui's journal (its history of changes), such as ``✓ done``."""
     symbol, color, label = _OUTCOMES.get(entry.outcome, ("unknown", "warn", entry.outcome))
     return line((f"{sym(symbol)} ", color), ("partial" if entry.partial else label, color))
 
@@ -52,7 +52,7 @@ def _took(entry: JournalEntry) -> str:
 
 
 def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
-    """Renders the detail pane for an entry in the log of changes.
+    """Renders the detail pane for an entry in the journal, dnet-tui's history of the changes that it made.
 
     It shows the command's result, the preview that the user saw, the API requests and the undo command.
     """
@@ -86,7 +86,7 @@ def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
         sheet.note(entry.lost)
     compact = (
         cut_line(line(outcome_line(entry), (f"   {clock(entry.time, ctx.now)}   {entry.context}", "muted")), cells),
-        # In full: the table truncates it, and the pane can be scrolled.
+        # Show the whole command, because the table truncates it. The pane can be scrolled.
         *command_lines(entry.line, cells, "strong"),
         one_row("result", entry.detail, cells=cells),
         one_row("undo", (entry.undo if sent else "") or entry.lost or "none", cells=cells),
@@ -148,5 +148,5 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
     )
 
 
-#: The table without a journal, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 JOURNAL: TableSpec[JournalEntry] = journal_table(lambda: (), "the state directory")

@@ -15,7 +15,7 @@ from tui.text.span import Line
 
 R = TypeVar("R")
 
-#: Column group that one sort key cycles through.
+#: The ``Column.group`` of the metric columns. One key cycles through sorting by each of them.
 LOAD = "load"
 
 

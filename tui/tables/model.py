@@ -29,7 +29,7 @@ class Delta(Struct):
     everything: bool = False
     """Whether any row may have changed; ``rows`` is then meaningless."""
     moved: bool = False
-    """Whether the set of visible rows or their order changed."""
+    """Whether rows were shown, hidden or reordered."""
 
 
 class TableModel(Generic[R]):
@@ -44,7 +44,7 @@ class TableModel(Generic[R]):
         self.location = location
         self.ctx: RenderContext | None = None
         self.rows: dict[Key, R] = {}
-        """All rows in the location's scope."""
+        """All rows by key, including those hidden by the filter."""
         self.order: list[Key] = []
         """Keys of the visible rows, in display order. Read-only."""
         self.predicate: Predicate | None = None
@@ -56,8 +56,9 @@ class TableModel(Generic[R]):
         """Key of a row to select once it appears, unless the user moves the cursor first. No row is selected meanwhile.
         """
         self.lost: tuple[Key, int] | None = None
-        """Key and index of the selected row that disappeared; nothing is selected until it returns or the cursor
-        moves.
+        """If the selected row has disappeared, its key and former index; otherwise ``None``.
+
+        No row is selected until that row reappears or the user moves the cursor.
         """
         self._last_cursor: Key | None = None
         """Key of the row that was selected when a filter hid all rows.
@@ -65,9 +66,12 @@ class TableModel(Generic[R]):
         As soon as the table shows rows again, that row is reselected if it is one of them.
         """
         self.marks: dict[Key, None] = {}
-        """The marked rows, in the order they were marked."""
+        """Keys of the rows that the user has marked for a bulk action, in the order they were marked."""
         self.marks_lost = False
-        """Whether the last marked row disappeared. If so, actions must not fall back to the cursor row."""
+        """Whether the user had marked rows for a bulk action, and all of those rows have since disappeared.
+
+        If so, the action must not apply to the row under the cursor instead, because the user did not choose that row.
+        """
         self.settled = True
         """Whether all rows are in sort order."""
         self._ranks: list[Rank] = []
@@ -79,7 +83,7 @@ class TableModel(Generic[R]):
     # Rows
 
     def set(self, ctx: RenderContext, hold: bool = False) -> Delta:
-        """Rebuilds all rows from the snapshot in ``ctx``. With ``hold``, existing rows keep their positions."""
+        """Rebuilds all rows from the cluster state in ``ctx``. With ``hold``, existing rows are not reordered."""
         self.ctx = ctx
         key = self.spec.key
         self._rank_cache = {}
@@ -103,7 +107,7 @@ class TableModel(Generic[R]):
         rows = self.rows
         for key in keys:
             new, old = build_row(ctx.snapshot, self.location, key), rows.get(key)
-            # A table with its own ``affected`` shows data from outside the row's object.
+            # If the table defines ``affected``, its cells also depend on other objects, so redraw even the same row.
             if new is old and (new is None or self.spec.affected is None):
                 continue
             delta.rows.add(key)
@@ -125,7 +129,7 @@ class TableModel(Generic[R]):
             self.marks_lost = not self.marks
 
     def touched(self, snapshot: Snapshot, changes: Changes) -> Iterable[Key] | None:
-        """Returns the keys of the rows affected by ``changes``, or ``None`` for all (see ``TableSpec.affected``)."""
+        """Returns the keys of the rows to rebuild after ``changes``, or ``None`` if all rows must be rebuilt."""
         spec = self.spec
         if spec.affected is not None:
             return spec.affected(snapshot, self.location, changes)
@@ -291,7 +295,8 @@ class TableModel(Generic[R]):
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
         """Keeps the cursor on the same object after the table's rows change.
 
-        If that object disappears without the user's doing, nothing is selected.
+        If the user filtered that object out, the cursor moves to a neighbouring row. If it disappeared for another
+        reason, most tables clear the selection instead (see ``TableSpec.reports_lost_row``).
         """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
@@ -304,7 +309,7 @@ class TableModel(Generic[R]):
             self.lost = (self.cursor, before.index(self.cursor) if self.cursor in before else 0)
             self.cursor = None
         if self.lost is not None and before:
-            # Keep its position just below the row that was above it.
+            # Keep the missing row's placeholder just below the row that was above it.
             above = next((key for key in reversed(before[: self.lost[1]]) if key in self._rank_of), None)
             self.lost = (self.lost[0], self.index(above) + 1)
         if self.lost is not None or (self.cursor is None and self.pending_cursor is not None):
@@ -335,9 +340,9 @@ class TableModel(Generic[R]):
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
     def move(self, by: int) -> bool:
-        """Moves the cursor by ``by`` rows, clamped to the table, and returns whether it moved.
+        """Moves the cursor down ``by`` rows (up if negative), stopping at the table's ends. Returns whether it moved.
 
-        If the selected row has disappeared, a move by one selects the row that was next to it.
+        If the selected row has disappeared, the move starts from where that row was.
         """
         at = self.index(self.cursor)
         if at < 0:
@@ -361,7 +366,7 @@ class TableModel(Generic[R]):
     # Marks
 
     def mark(self) -> None:
-        """Toggles whether the row under the cursor is marked for an action on several rows."""
+        """Marks the row under the cursor for a bulk action, or unmarks it if it is already marked."""
         self.marks_lost = False
         if self.cursor is None:
             return
@@ -389,9 +394,10 @@ class TableModel(Generic[R]):
         return sum(key not in self._rank_of for key in self.marks)
 
     def targets(self) -> tuple[Key, ...]:
-        """Returns the keys of the rows to act on: the visible marked rows, or else the row under the cursor.
+        """Returns the keys of the rows that an action applies to.
 
-        Never falls back to the cursor just because the marked rows are hidden or gone.
+        These are the visible rows that the user has marked or, if the user has marked none, the row under the cursor.
+        If all marked rows are hidden by the filter or no longer exist, the result is empty.
         """
         if not self.marks:
             return () if self.cursor is None or self.marks_lost else (self.cursor,)

@@ -51,7 +51,7 @@ _VERSIONS: Memo[Mapping[str, int]] = Memo()
 
 
 def most_common_version(snapshot: Snapshot) -> str:
-    """Returns the most common engine version, or an empty string if none is known."""
+    """Returns the Docker Engine version that the most nodes run, or an empty string if no version is known."""
     nodes = snapshot.nodes
     counts = _VERSIONS.get(
         snapshot, (nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version)
@@ -144,7 +144,7 @@ _COLUMNS: tuple[Column[Node], ...] = (
     Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), keep=True),
     count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, _cores, wide=True, sort_key="U"),
     count_column(
-        "memory", "SIZE", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
+        "memory", "RAM", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
     ),
     text_column("platform", "PLATFORM", 14, lambda r, ctx: _platform(r), "muted", wide=True),
     Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(r.labels)), wide=True, sort_key="L"),

@@ -13,7 +13,7 @@ from tui.tables.spec import Column, TableSpec
 
 R = TypeVar("R")
 
-#: ``(group, value, …, key)``; the key makes each rank unique, so the order is deterministic.
+#: A row's sort key: ``(group heading, column value, …, row key)``. The unique row key makes the order deterministic.
 Rank = tuple[Any, ...]
 #: A number that ends a word. Digits inside a word, as in a hexadecimal ID, sort as text.
 _NUMBER = re.compile(r"[0-9]++(?![A-Za-z])")
@@ -55,7 +55,10 @@ def _natural(value: Any) -> Any:
 
 @lru_cache(maxsize=4096)
 def _natural_prefix(text: str) -> str:
-    """Cached, because all replicas of a service share the text before their slot number."""
+    """Pads the numbers in ``text`` with zeros, so that they sort numerically.
+
+    The result is cached because all replicas of a service share the same prefix, such as ``web`` in ``web.2``.
+    """
     return _NUMBER.sub(_padded, text)
 
 

@@ -1,4 +1,4 @@
-"""The definitions of all tables, by the name of the page that shows them, such as ``services``."""
+"""Looks up the definition of a table by the name of the page that shows it, such as ``services``."""
 
 from __future__ import annotations
 

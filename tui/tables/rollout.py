@@ -40,7 +40,7 @@ class AttemptRow(Value, frozen=True, kw_only=True):
     """Whether this is the first table row for its replica, which can have one row per task."""
     error: str = ""
     same_error_as: str = ""
-    """Name of another replica whose row already shows the same error."""
+    """Label of a replica whose row already shows the same error, such as ``slot 3``; empty if there is none."""
     repeats: int = 1
     """Number of consecutive tasks of the replica that failed with the same error. The row shows only the newest."""
 
@@ -203,7 +203,7 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
             if key.kind in (Kind.TASK, Kind.CONTAINER):
                 objects = snapshot.tasks if key.kind is Kind.TASK else snapshot.containers
                 workload = objects.get(key.id)
-                # A removed one may have belonged to the service.
+                # A removed task or container may have belonged to the service.
                 if workload is None or workload.service_id == service_id:
                     return None
         return ()
@@ -252,5 +252,5 @@ def _rollout_from_snapshot(snapshot: Snapshot, service_id: str) -> Rollout | Non
     return rollout(service, snapshot, snapshot.taken) if service is not None else None
 
 
-#: Computed from the snapshot alone; the page builds its own using the current time and events.
+#: This instance uses only the snapshot. The rollout page builds its own, which also uses the current time and events.
 ROLLOUT: TableSpec[AttemptRow] = rollout_table(_rollout_from_snapshot)

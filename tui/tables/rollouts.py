@@ -1,4 +1,7 @@
-"""The list of rollouts: services that are updating, paused, rolled back or were changed within the last hour."""
+"""The table of rolling updates.
+
+It lists the services that are updating, paused or rolled back, or that were changed within the last hour.
+"""
 
 from __future__ import annotations
 

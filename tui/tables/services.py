@@ -28,7 +28,7 @@ MODES = {
 class ServiceRow(Value, frozen=True, kw_only=True):
     service: Service
     in_stack: bool = False
-    """Whether the table is scoped to the service's stack. The stack prefix is then muted."""
+    """Whether the table lists only one stack's services. If so, the ``<stack>_`` prefix of each name is dimmed."""
 
     @property
     def key(self) -> Key:

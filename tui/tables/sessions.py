@@ -1,4 +1,4 @@
-"""The table of the shells in the docks of all clusters."""
+"""The table of the shell sessions that are open in dnet-tui, on containers and nodes of all clusters."""
 
 from __future__ import annotations
 
@@ -60,9 +60,9 @@ def sessions_table(shells: Callable[[], Iterable[Shell]]) -> TableSpec[Shell]:
         order=("cluster", "name"),
         fault=lambda shell, _: shell.end is not None and shell.end.code != 0,
         detail=_detail,
-        empty=("No shells in the dock.", "Open a shell on a container or node, then leave it with the dock's key."),
+        empty=("No open shells.", "Shells that you open on containers or nodes and leave running are listed here."),
     )
 
 
-#: The table without shells, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 SESSIONS: TableSpec[Shell] = sessions_table(tuple)

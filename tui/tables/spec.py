@@ -44,22 +44,25 @@ class Column(Struct, Generic[R], frozen=True):
     align: Align = "l"
     truncate: Truncation = "r"
     keep: bool = False
-    """Whether the column is kept even when space runs out."""
+    """Whether the column stays visible even if the table is too narrow for all columns."""
     drop_order: int = 99
-    """Order in which columns are dropped when space runs out; 1 is dropped first."""
+    """Order in which columns are hidden if the table is too narrow. Lower numbers are hidden first."""
     wide: bool = False
-    """Whether the column is shown only in wide mode (``^w``, or from 200 columns)."""
+    """Whether the column is shown only in wide mode.
+
+    Ctrl+W toggles that mode. It is on by default if the terminal is at least 200 characters wide.
+    """
     sort_key: str = ""
     """The letter that sorts by this column when typed with Shift, e.g. ``"N"``."""
     descending: bool = False
     """Whether the initial sort direction is descending (ages, counts)."""
     narrow: int | None = None
-    """Alternative width for terminals narrower than 120 columns."""
+    """Width to use instead of ``width`` if the table is less than 100 characters wide."""
     group: str = ""
-    """Name of a group of related columns, such as the resource metrics.
+    """Name of a group of related columns, such as CPU and memory usage.
 
-    While the table is sorted by one of them, the group's columns, even ``wide`` ones, are the last to be hidden for
-    lack of space.
+    While the table is sorted by a column of the group, all of the group's columns are shown, even outside wide mode. If
+    the table is too narrow, they are the last to be hidden.
     """
     wraps: bool = False
     """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
@@ -73,32 +76,40 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """ID of the view that shows the table, such as ``services``."""
     title: str
     kind: Kind | None = None
-    """The kind of its rows, if they are snapshot objects; determines which actions apply."""
+    """The type of Docker object that the rows represent, if any. It determines which actions are available."""
     rows: Callable[[Snapshot, Location], Iterable[R]]
-    """Returns all rows in the location's scope, in any order."""
+    """Returns all rows, in any order. If the user has drilled into an object, such as a node, returns only that
+    object's rows.
+    """
     columns: tuple[Column[R], ...]
     key: Callable[[R], Key] = attrgetter("key")
     subject: Callable[[R], Key | None] | None = None
-    """Returns the object that actions on a row apply to, or ``None`` for none. Default: the row's key.
+    """Returns the key of the Docker object that actions on a row apply to, or ``None`` if there is no such object.
 
-    Needed where one object has many rows (events, ports, findings).
+    If unset, the row's own key is used. Set it if one object can have several rows, as in the events and ports tables.
     """
     row: Callable[[Snapshot, Location, Key], R | None] | None = None
-    """Rebuilds a single row, returning ``None`` if it is out of scope.
+    """Rebuilds the row with the given key. Returns ``None`` if that row no longer belongs in the table.
 
     If unset, any change rebuilds the whole table.
     """
     affected: Affected | None = None
-    """Returns the keys of the rows affected by a change, or ``None`` for all. Default: the changed keys of ``kind``."""
+    """Returns the keys of the rows to rebuild after the cluster has changed, or ``None`` to rebuild all rows.
+
+    If unset, the rows of the changed objects of type ``kind`` are rebuilt.
+    """
     depends: frozenset[Kind] = frozenset()
-    """Other kinds that rows are built from. A change to any of them rebuilds the table, unless ``affected`` limits the
-    update.
+    """Other types of Docker objects whose data the rows show. For example, the services table depends on tasks.
+
+    A change to an object of such a type rebuilds the whole table, unless ``affected`` is set.
     """
     order: tuple[str, ...] = ()
     """Column IDs of the default sort order."""
     group: Callable[[R, RenderContext], str | tuple[int, str]] | None = None
-    """Returns a row's group heading, or (sort position, heading). Plain headings sort alphabetically, the empty one
-    first.
+    """Returns the heading to list a row under, such as ``Past tasks``.
+
+    Groups are sorted alphabetically by heading, so rows with an empty heading come first. For a different order, return
+    a (position, heading) tuple.
     """
     extra_lines: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Returns extra lines below a row, such as full errors, given the width in cells."""
@@ -108,35 +119,41 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     In such panes it is used instead of ``extra_lines``, and the other rows show no extra lines.
     """
     style: Callable[[R, RenderContext], str] | None = None
-    """Returns a style for the whole row, such as ``faint`` for replaced tasks, or an empty string."""
+    """Returns a text style for the whole row, such as ``faint`` for replaced tasks, or an empty string."""
     filters: Mapping[str, Callable[[R, RenderContext], str]] = msgspec.field(default_factory=dict)
-    """Named fields of the filter language (``state=``, ``label=``, ``node=``)."""
+    """Getters for the text fields that a filter can match, as in ``state=running``, by field name."""
     measures: Mapping[str, Callable[[R, RenderContext], float]] = msgspec.field(default_factory=dict)
     """Getters for the numeric fields that a filter can compare, as in ``cpu>50%``, by field name.
 
     Columns that show counts can be compared without being listed here.
     """
     haystack: Callable[[R, RenderContext], str] | None = None
-    """Text searched by a bare word in the filter, one field per line; default: the texts of all columns."""
+    """Returns the text that is searched if the user filters by a word without a field name, such as ``nginx``.
+
+    The text has one field per line. If unset, all columns are searched.
+    """
     fault: Callable[[R, RenderContext], bool] = lambda _, __: False
-    """Returns whether a row has a problem. Only such rows are shown in faults-only mode (``F2``)."""
+    """Returns whether a row has a problem. The ``F2`` key hides all other rows."""
     record: Callable[[R, RenderContext], Record] | None = None
     """Returns a row as JSON for scripts.
 
     The fields are documented in ``docs/headless.md``; their names, order and types are stable.
     """
     cli_columns: str = ""
-    """Space-separated columns that the command-line interface prints for this table.
+    """Names of the columns that the command-line interface prints for this table, as in ``"id name labels+"``.
 
-    Each is a field of ``record`` or is derived by ``tui.headless.columns``. ``+`` marks columns shown only with
-    ``--wide``.
+    A name that ends in ``+`` is printed only with ``--wide``. Each name is a field of the row's JSON (``record``), or a
+    value computed in ``tui.headless.columns``.
     """
     detail: Callable[[R, RenderContext, int], Detail] | None = None
-    """Returns a row's detail, given the width in cells."""
+    """Returns the content of the detail pane for a row, given the pane's width."""
     note: Callable[[RenderContext, Location], str] | None = None
     """Returns text to show after the row count in the table's title, such as ``on 6 of 8 nodes``."""
     footer: Callable[[RenderContext, Location, int], Sequence[Line]] | None = None
-    """Returns rows pinned below the table (unconnected nodes, legends), given the width in cells."""
+    """Returns the lines that stay visible below the table, given its width.
+
+    Examples are a legend, or a note about nodes that are not connected.
+    """
     reports_lost_row: bool = True
     """Whether the selection is cleared when its row disappears. Otherwise the cursor moves to a neighbour."""
     empty: tuple[str, str] = ("Empty.", "")
@@ -144,11 +161,14 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     empty_override: Callable[[RenderContext], tuple[str, str] | None] | None = None
     """Returns a (title, hint) to show when the table has no rows, or ``None`` to use the default in ``empty``."""
     needs: frozenset[Kind] = frozenset()
-    """Object kinds that must load before the table can show its empty state; passed to ``Cluster.watch``."""
-    cursor_stays_on_top: bool = False
-    """Whether the cursor stays on the first row (newest, worst) until the user moves it.
+    """The types of Docker objects that must be fetched for this table.
 
-    If false, the cursor stays on the first row only until the data has loaded.
+    Until they have loaded, a table without rows shows a loading placeholder instead of its ``empty`` message.
+    """
+    cursor_stays_on_top: bool = False
+    """Whether the cursor stays on whichever row is first, such as the newest event, until the user moves it.
+
+    If false, the cursor does so only while the data is loading.
     """
     shows_ages: bool = True
     """Whether rows show ages, so that visible cells must be refreshed as time passes."""
@@ -157,7 +177,11 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
 
 
 def affected_by(others: frozenset[Kind], kind: Kind | None = None) -> Affected:
-    """Returns a ``TableSpec.affected``: all rows if an object of ``others`` has changed, else the keys of ``kind``."""
+    """Returns a callback for ``TableSpec.affected``, which decides which table rows to rebuild after a change.
+
+    If any changed object has a type in ``others``, all rows are rebuilt. Otherwise only the rows of the changed objects
+    of type ``kind`` are rebuilt.
+    """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
         if any(key.kind in others for key in changes.keys):

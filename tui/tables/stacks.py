@@ -21,7 +21,7 @@ from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
 
-#: Tool that deployed a stack, by the labels of its services.
+#: (service label, tool that sets it). Used to tell which tool deployed a stack.
 _DEPLOY_TOOLS = (("com.docker.stack.image", "docker stack deploy"), ("com.docker.compose.project", "docker compose"))
 
 

@@ -101,7 +101,10 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
 def _table(
     kind: Kind, users: frozenset[Kind], in_scope: Callable[[Any, Key, Snapshot], bool], columns: tuple[Column[Any], ...]
 ) -> TableSpec[Any]:
-    """Builds what all four tables share. ``users`` are the kinds of objects that can use a row's object."""
+    """Returns the base definition for the table of volumes, images, configs or secrets.
+
+    ``users`` are the types of objects that can use the listed objects. For example, services use secrets.
+    """
 
     def row(snapshot: Snapshot, location: Location, key: Key) -> Any:
         item = all_of(snapshot, kind).get(key.id)
@@ -216,7 +219,7 @@ _SWARM_COLUMNS: tuple[Column[Config | Secret], ...] = (
 
 
 def _swarm_table(kind: Kind) -> TableSpec[Any]:
-    """Builds the table of configs or secrets, which the managers store."""
+    """Builds the table of the swarm's configs or secrets."""
     return replace(
         _table(kind, frozenset({Kind.SERVICE}), _belongs_to, _SWARM_COLUMNS),
         filters={

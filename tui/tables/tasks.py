@@ -1,4 +1,4 @@
-"""The task tables: for the whole swarm, for one node, and for one service by slot."""
+"""The task tables. ``TASKS`` lists tasks by name, and ``SERVICE_TASKS`` lists one service's tasks by slot number."""
 
 from __future__ import annotations
 
@@ -30,9 +30,10 @@ class TaskRow(Value, frozen=True, kw_only=True):
     name: str
     """The task's name, such as ``shop_worker.3``."""
     past: bool
-    """Whether the task was replaced in its slot, or the slot is no longer needed."""
+    """Whether a newer task has replaced this one, or its replica was removed by scaling down."""
     error: str = ""
-    """The error to show in full: the task's own, or its predecessor's while it is restarting."""
+    """The task's error message. If the task has none and is not running yet, the error of the failed task it replaces.
+    """
     same_error_as: str = ""
     """Label of another row that already shows this task's error, such as ``slot 3``. The error is then not repeated."""
 
@@ -47,7 +48,11 @@ _STATUSES: Memo[_TaskStatuses] = Memo(per="services")
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Returns ``TaskRow``'s ``(past, error, same_error_as)`` for each of a service's tasks, by task ID."""
+    """Maps the ID of each of a service's tasks to a tuple of three values. The result is cached.
+
+    The values are: whether the task was replaced or scaled away; its error message; and the label of another row that
+    already shows the same error, such as ``slot 3``.
+    """
     tasks = relations(snapshot).tasks_of(service_id)
     return _STATUSES.get(snapshot, (tasks,), lambda: _statuses(tasks), id=service_id)
 
@@ -65,7 +70,7 @@ def _statuses(tasks: Sequence[Task]) -> _TaskStatuses:
     statuses: _TaskStatuses = {}
 
     def sort_key(task: Task) -> tuple[bool, bool, int, float]:
-        # The failed task shows its error; its successors only refer to it.
+        # The first task in this order shows an error in full. Later tasks with the same error only refer to it.
         is_current = task.id in current
         return (not is_current, is_current and not error_text(task), task.slot if is_current else 0, -state_time(task))
 

@@ -25,7 +25,7 @@ from tui.text.fit import fit
 from tui.text.span import Line, line
 from tui.text.symbols import gauge, histogram, sym
 
-#: Cells of a graph and of a gauge.
+#: Width of the CPU graph and of the memory gauge, in characters.
 _GRAPH = 10
 
 
@@ -157,7 +157,7 @@ TOP = replace(
     columns=(
         name_column("name", "NAME", 22, lambda r, ctx: r.name, narrow=18),
         node_column(10, lambda r: r.container.node_id),
-        Column("past", "HISTORY", _GRAPH, _cpu_history, drop_order=2, group=LOAD),
+        Column("past", "CPU TREND", _GRAPH, _cpu_history, drop_order=2, group=LOAD),
         *_LOAD[:2],
         Column("share", "MEM LIMIT", _GRAPH, _memory_gauge, drop_order=1, group=LOAD),
         *_LOAD[2:],

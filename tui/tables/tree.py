@@ -21,10 +21,10 @@ class TreeRow(Value, frozen=True, kw_only=True):
     """A row of the tree of stacks, services and their resources. The same object may appear in several rows."""
 
     key: Key
-    """A synthetic row key, distinct from the object's key."""
+    """Identifies the row by its path in the tree. ``object_key`` is not enough, as an object can appear twice."""
     object_key: Key
     position: tuple[int, ...]
-    """The index among siblings at each level, from the root down."""
+    """The row's place in the tree, as one index per level. ``(0, 2)`` is the third child of the first root."""
 
 
 def _children(key: Key, snapshot: Snapshot) -> Iterable[Key]:

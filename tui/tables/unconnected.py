@@ -18,8 +18,8 @@ from tui.text.ago import plural
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line
 
-#: Maximum number of rows, since hundreds of nodes may lack SSH. A short table has room for only three (``Listing``),
-#: and the last of them must be the one that counts the rest.
+#: Maximum number of rows, since hundreds of nodes may lack SSH. A small table has room for only three. If there are
+#: more nodes than rows, the last row gives the number of remaining nodes.
 MAX_ROWS = 4
 _MAX_ROWS_NARROW = 3
 _NARROW = 100
@@ -38,7 +38,7 @@ def coverage_note(ctx: RenderContext, location: Location) -> str:
 
 
 def coverage_gaps(ctx: RenderContext) -> str:
-    """Returns why nodes are missing from ``coverage_note``, as the header counts them: ``1 down, 1 without SSH``."""
+    """Returns a summary of why some nodes are not connected, such as ``1 down, 1 without SSH``."""
     snapshot = ctx.snapshot
     down = sum(node.state == "down" and not is_connected(snapshot, node.id) for node in snapshot.nodes.values())
     counts = {"down": down, "without SSH": len(blocked_nodes(ctx))}

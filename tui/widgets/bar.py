@@ -53,7 +53,7 @@ class Bar(CachedWidget):
         return painter_of(self).strip(() if y else bar_line(self.placed), self.size.width, self._base)
 
     def on_click(self, event: events.Click) -> None:
-        """Posts ``Clicked`` for the item under the pointer."""
+        """Posts a ``Clicked`` message if the item under the mouse pointer has an action."""
         for placed in self.placed:
             if placed.x <= event.x < placed.x + placed.width and placed.item.act:
                 self.post_message(self.Clicked(placed.item.act))

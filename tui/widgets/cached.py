@@ -42,11 +42,12 @@ class CachedWidget(Widget):
     ) -> None:
         """Repaints only the rows that differ between ``old`` and ``new``, or where the scroll bar has moved.
 
-        ``bars`` holds the old and new rows of the scroll bar's handle, counted from row ``top``.
+        ``bars`` gives the rows that the scroll bar's thumb covered before and covers now. The scroll bar starts at row
+        ``top`` of the widget.
         """
         (width, room), height = self.size, max(len(old), len(new))
         if not width or not room:
-            self.refresh()  # no size yet: nothing cached will be valid once it has one
+            self.refresh()  # the widget has no size yet, so clear the whole cache
             return
         dirty = {y for y in range(height) if y >= len(old) or y >= len(new) or old[y] != new[y]}
         before, after = bars

@@ -1,4 +1,4 @@
-"""The edges of the dock, which the user drags to resize it."""
+"""Draggable borders for resizing the dock, the panel that holds shells and logs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.widgets.rule import VLine
 
 
 class Handle(Widget):
-    """A widget that reports where the mouse drags it."""
+    """A widget that can be dragged with the mouse. During a drag, it posts the pointer's position in ``Dragged``."""
 
     @dataclass
     class Dragged(Message):

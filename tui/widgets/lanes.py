@@ -1,4 +1,7 @@
-"""The widget that shows the lanes of a timeline below their time axis. It renders only the visible lanes."""
+"""The timeline chart widget, which has one row ("lane") for each node or service below a time axis.
+
+Only the visible rows are rendered.
+"""
 
 from __future__ import annotations
 
@@ -15,19 +18,22 @@ from tui.widgets.scrolling import Scrolled
 
 
 class LaneView(Scrolled, can_focus=True):
-    """Shows the time axis, the lanes and the legend. Only the lanes scroll."""
+    """Shows the timeline chart: a time axis, one row ("lane") for each node or service, and a legend.
+
+    The rows scroll, while the axis and the legend stay in place.
+    """
 
     BAR_TOP = 2
 
     class Resized(Message):
-        """Posted when the chart must be built for another width."""
+        """Posted when the widget is resized, so that the timeline page rebuilds the chart for the new width."""
 
     @dataclass
     class Clicked(Message):
         lane: int | None
-        """``None`` outside the lanes."""
+        """Index of the clicked row of the chart (a node or service); ``None`` if the click was not on a row."""
         cell: int | None
-        """``None`` outside the time axis."""
+        """The clicked column, counted from the start of the time axis; ``None`` if it is left or right of the axis."""
         twice: bool
 
     def __init__(self, *, id: str | None = None) -> None:
@@ -42,7 +48,10 @@ class LaneView(Scrolled, can_focus=True):
         return self._scroll.height
 
     def show(self, chart: LaneChart, selected: int, *, reveal: bool) -> None:
-        """Draws the chart. With ``reveal``, scrolls to the ``selected`` lane when that or the height changes."""
+        """Draws the timeline chart and highlights the row with index ``selected``.
+
+        With ``reveal``, also scrolls that row into view if the selection or the widget's height has changed.
+        """
         self._chart, self._selected = chart, selected
         if not reveal:
             self._revealed = None

@@ -29,7 +29,7 @@ class LinesView(Scrolled, can_focus=True):
     DEFAULT_CSS = "LinesView { width: 1fr; height: 1fr; }"
 
     class Resized(Message):
-        """Posted when the view is resized, so that its owner renders the lines again for the new width."""
+        """Posted when the view is resized, so that the page containing it can wrap the lines to the new width."""
 
     @dataclass
     class Clicked(Message):
@@ -53,7 +53,7 @@ class LinesView(Scrolled, can_focus=True):
 
     @property
     def text_width(self) -> int:
-        """Cells available for a line, excluding the left margin, a space and the scroll bar."""
+        """The width available for text: the widget's width minus the left margin, a space and the scroll bar."""
         return max(0, self.size.width - self._margin - 2)
 
     @property
@@ -83,8 +83,8 @@ class LinesView(Scrolled, can_focus=True):
     def show(self, lines: Sequence[Line], *, keep: bool = True, stale: bool = False) -> None:
         """Sets the lines, and redraws only the rows that differ.
 
-        ``keep`` preserves the scroll position; pass ``False`` when showing a different object. ``stale`` draws
-        everything in the ``muted`` style.
+        ``keep`` preserves the scroll position; pass ``False`` when showing a different object. ``stale`` dims all text,
+        to show that it is out of date.
         """
         if keep and stale == self._stale and lines == self._lines and self._fits == self.size:
             return
@@ -161,7 +161,7 @@ class LinesView(Scrolled, can_focus=True):
         if self._current >= 0:
             row = self._matches[self._current].row
             if not self._scroll.top <= row < self._scroll.top + self._scroll.height:
-                # Leave some context above it.
+                # Leave some context above the match.
                 self._scroll.top = row - self._scroll.height // 3
         self._sync()
 
@@ -229,7 +229,7 @@ class LinesView(Scrolled, can_focus=True):
     # Mouse
 
     def on_click(self, event: events.Click) -> None:
-        """Posts ``Clicked`` for the line under the pointer."""
+        """Posts a ``Clicked`` message for the line under the mouse pointer."""
         row = self._scroll.top + event.y
         if row < len(self._lines) and not self._on_bar(event.x):
             self.post_message(self.Clicked(self, row))

@@ -1,4 +1,4 @@
-"""The log widget. Only the visible rows are laid out, regardless of how fast lines arrive."""
+"""The log viewer widget. It lays out only the visible rows, so it stays fast however quickly lines arrive."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ class LogView(Scrolled, can_focus=True):
         self.typing = False
         """Whether the search text is still being typed."""
         self._hit: int | None = None
-        """Index in the whole log of the match selected with ``n`` and ``N``."""
+        """Index in the whole log of the line with the current search match, which the ``n`` and ``N`` keys move."""
         self._top = 0
         """Index in the whole log of the first visible entry."""
         self._sub = 0
-        """Number of wrapped rows of the first visible entry that are scrolled out of view."""
+        """If the top log line is wrapped over several rows, how many of those rows are scrolled out of view."""
         self._rows: list[Line] = []
 
     def show(self, buffer: LogBuffer) -> None:
@@ -67,7 +67,7 @@ class LogView(Scrolled, can_focus=True):
             return []
         position = self.buffer.position(self._top)
         if self.buffer.index(position) != self._top:
-            self._top, self._sub = self.buffer.index(position), 0  # its line was evicted
+            self._top, self._sub = self.buffer.index(position), 0  # the top line was dropped from the buffer
         out: list[Line] = []
         skip = self._sub
         while position < len(self.buffer) and len(out) < height:

@@ -12,7 +12,7 @@ from tui.look.tokens import ColorMode, Palette, palette
 from tui.text.exact import exact_line
 from tui.text.span import Line, Span
 
-#: Cached strips, about 4 kB each: a few 200x60 screens with their cursor variants.
+#: Maximum number of cached strips, about 4 kB each. Enough for a few 200x60 screens, including highlighted rows.
 _CACHE_SIZE = 384
 
 
@@ -49,7 +49,6 @@ class Painter:
         return cached
 
     def blank(self, width: int, base: str = "") -> Strip:
-        """Returns an empty strip of ``width`` cells."""
         return self.strip((), width, base)
 
     def _paint(self, row: Line, cells: int, base: str, edge: Span | None) -> Strip:

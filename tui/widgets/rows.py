@@ -17,21 +17,21 @@ from tui.text.span import Line, Span, plain, restyle
 
 #: Cells left of the first column: the cursor bar and the mark.
 LEFT = 2
-#: Cells right of the last column; the last of them is the scroll bar's.
+#: Cells right of the last column: a space and the scroll bar.
 RIGHT = 2
 GAP = 2
 #: Maximum indentation of the lines below a row.
 INDENT = 8
 _GAP: Span = (" " * GAP, "")
-#: Indentation where only the row under the cursor has lines below it.
+#: Indentation of the lines below a row, in tables that show such lines only for the selected row.
 OPENED = 4
 #: Panes narrower than this use a column's ``narrow`` width.
 NARROW = 100
-#: Minimum width of flexible columns: those cut in the middle or at the start (names, images) grow and shrink.
+#: Minimum width of the columns that can grow and shrink, such as names and images.
 MIN_WIDTH = 8
 #: Rows from the top that are measured for the column widths, in addition to the visible ones.
 MEASURED_ROWS = 100
-#: Width that a fill column keeps when names need the room, if it wraps or is mostly empty.
+#: If the column that fills the remaining space wraps or is mostly empty, it shrinks to this width to fit long names.
 _SPARSE_WIDTH = 16
 
 
@@ -44,9 +44,9 @@ class PlacedColumn(NamedTuple):
 
 
 class ColumnMeasurements(Struct, frozen=True):
-    """Column measurements accumulated over all rows shown so far.
+    """How much space the content of each table column needs, based on all rows measured so far.
 
-    Values only grow, which keeps column widths stable.
+    The widths never decrease, so that columns do not keep changing size.
     """
 
     widths: Mapping[str, int] = {}
@@ -126,7 +126,10 @@ def place_columns(
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Widens a table by up to ``spare`` characters, or narrows it if negative. ``sizes`` are its column widths."""
+    """Distributes ``spare`` characters of unused width among a table's flexible columns, and returns the new widths.
+
+    ``sizes`` holds the current column widths and is updated in place. If ``spare`` is negative, the columns shrink.
+    """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
     if spare > 0 and rest:
@@ -159,7 +162,8 @@ def _widen_names(
     """
     spare = max(0, room - sum(sizes) - GAP * (len(columns) - 1))
     widths = [content.widths.get(column.id, size) for column, size in zip(columns, sizes, strict=True)]
-    # Cells that are always empty come first. Columns such as STATE come last among them, as their text changes often.
+    # First take space that a column's text has never used. Take it from columns such as STATE last, because their text
+    # changes often.
     unused = [(at, max(widths[at], len(one.title), 1)) for at, one in enumerate(columns) if one.id in content.widths]
     unused.sort(key=lambda donor: columns[donor[0]].keep and columns[donor[0]].width > 0)
     stretched = [
@@ -200,7 +204,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
     cells: tuple[Line, ...]
     extra_lines: tuple[Line, ...]
     truncated: tuple[tuple[str, int], ...] = ()
-    """Column ID and full width of each cell that does not fit."""
+    """A (column ID, width needed) pair for each cell whose text was truncated."""
     expanded: RenderedRow | None = None
     """The rendering to use while the row is selected, if it differs.
 
@@ -332,7 +336,11 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Renders the first line of a table row. ``name`` and ``highlight`` are styles, not text."""
+    """Renders the first screen line of a table row: the cursor ``bar``, the multi-selection ``mark``, and the cells.
+
+    ``name`` is the style of the first cell. ``highlight`` is the style added to the cells whose indices are in
+    ``changed``.
+    """
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):
         if index:
@@ -348,7 +356,7 @@ def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: 
 def heading_lines(text: str, blank: bool) -> tuple[Line, ...]:
     """Renders the heading of a group of rows, after a blank line if ``blank`` is set.
 
-    Any text after two spaces is a remark and is dimmed.
+    Two spaces in ``text`` separate the title from a dimmed remark, as in ``"Past tasks  newest first"``.
     """
     title, space, remark = text.partition("  ")
     line: Line = (("  ", ""), (title, "muted bold"), (space, ""), (remark, "faint"))

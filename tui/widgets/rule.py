@@ -55,8 +55,9 @@ class TitleRule(CachedWidget):
         """Updates the title bar, leaving any part passed as ``None`` unchanged.
 
         ``active`` means that its pane has the focus. ``warn`` draws the line in the warning colour, for stale data.
-        ``junctions`` maps columns to junction characters, as in ``{104: "┬"}``. ``dimmed`` overrides ``active``
-        while another page has the keyboard.
+        ``junctions`` gives the characters to draw where vertical lines meet the bar, by column, as in ``{104: "┬"}``.
+        ``dimmed`` draws the bar as inactive regardless of ``active``; it is set while another page has the keyboard
+        focus.
         """
         old = self._title
         title = _Title(

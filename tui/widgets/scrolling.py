@@ -9,7 +9,7 @@ from tui.widgets.scroll import Scroll
 
 #: Lines per mouse wheel step.
 WHEEL = 3
-#: Steps of the scrolling actions, as ``move`` of lists and texts takes them.
+#: Maps the ID of each scrolling action to the ``step`` argument for a widget's ``move`` method.
 MOVES = {
     "cursor-down": "down",
     "cursor-up": "up",
@@ -23,7 +23,10 @@ MOVES = {
 
 
 def lines_for_step(step: str, height: int) -> int | None:
-    """Returns the number of lines that ``step`` scrolls by; ``None`` unless it moves by a line or a page."""
+    """Converts ``up``, ``down``, ``page-up`` or ``page-down`` to a number of lines to scroll (negative for up).
+
+    Returns ``None`` for any other ``step``, such as ``home``.
+    """
     page = max(1, height - 1)
     return {"up": -1, "down": 1, "page-up": -page, "page-down": page}.get(step)
 
@@ -35,7 +38,7 @@ class Scrolled(CachedWidget):
     """
 
     BAR_TOP = 0
-    """Row of the widget where the viewport starts."""
+    """The row at which the scrolling area and its scroll bar start. Rows above it, such as a header, stay fixed."""
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)

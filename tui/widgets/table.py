@@ -29,14 +29,14 @@ from tui.widgets.table_layout import Painted, TableLayout, TableLook
 
 #: Seconds after a key press during which rows are not reordered.
 HOLD = 2.0
-#: Maximum share of time spent sorting by new metrics: sorting 10,000 rows is noticeable.
+#: Maximum fraction of time spent re-sorting after new metrics arrive. Sorting 10,000 rows causes a noticeable pause.
 SORT_TIME_SHARE = 0.04
 #: Seconds during which keys do not act on a row that the cursor moved to automatically.
 JUMP_GUARD = 0.5
 
 
 def _listed(ctx: RenderContext | None, kinds: frozenset[Kind]) -> bool:
-    """True once all of ``kinds`` have been loaded."""
+    """Returns whether the Docker objects of every type in ``kinds`` have been loaded."""
     return ctx is not None and all(kind in ctx.snapshot.listed for kind in kinds)
 
 
@@ -80,7 +80,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._clock = clock
         self._look = TableLook()
         self._explain: Callable[[Iterable[Any], RenderContext], str] = lambda rows, ctx: ""
-        """Suggests filter values when nothing matches."""
+        """Callback that returns a hint, such as the values a field can have, to show if no row matches the filter."""
         self._connecting: bool | None = None
         self._wide: bool | None = None
         self._screen: list[Painted] = []
@@ -88,7 +88,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._next_sort_at = float("-inf")
         """Earliest time at which the whole list may be sorted again."""
         self._jumped = float("-inf")
-        """When the cursor last moved automatically."""
+        """The time at which the cursor last moved to another row without the user moving it."""
         self._fits = (0, 0, False)
         """The (width, height, wide mode) for which the table was last laid out."""
         self._posted: tuple[Key | None, int, int, int] = (None, 0, 0, 0)
@@ -122,7 +122,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self._settle()
 
     def tick(self, now: float) -> None:
-        """Redraws the visible rows in which an age, such as ``3 min``, has changed. Call once a second."""
+        """Redraws the visible rows in which an age, such as ``3m``, has changed. Call once a second."""
         if self._table.tick(now):
             self._sync()
 
@@ -254,7 +254,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def left_key(self) -> Key | None:
-        """The ID of the row to select when the user returns to this table; ``None`` for the default row."""
+        """The key of the row to select when the user returns to this table; ``None`` for the default row."""
         table = self._table
         return None if table.spec.cursor_stays_on_top and not table.moved_by_user else table.model.cursor_to_restore
 
@@ -270,7 +270,11 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Keys of the rows to act on: the visible rows that the user marked, or else the row under the cursor."""
+        """Keys of the rows to act on: the visible rows that the user marked, or else the row under the cursor.
+
+        The row under the cursor is not returned if the cursor has only just moved there automatically, because the user
+        probably meant the previous row.
+        """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
         return self._table.model.targets()
@@ -328,8 +332,8 @@ class ResourceTable(Scrolled, can_focus=True):
     def follow(self, key: Key) -> None:
         """Moves the cursor to the row ``key`` automatically, for example when a new task replaces the selected one.
 
-        Actions ignore the new row for ``JUMP_GUARD`` seconds. Otherwise a keypress meant for the old row could affect
-        it.
+        Actions ignore the new row for ``JUMP_GUARD`` seconds, so that a key press meant for the old row does not affect
+        the new one.
         """
         self.move_to(key)
         self._jumped = self._clock()
@@ -366,7 +370,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self.move("down")
 
     def mark_range(self) -> None:
-        """Selects a range of rows for a bulk action, from the row that was last selected to the cursor."""
+        """Marks all rows from the most recently marked row to the cursor, for a bulk action."""
         self._table.model.mark_range()
         self._sync()
 
@@ -393,7 +397,7 @@ class ResourceTable(Scrolled, can_focus=True):
                 self.sort_by(slot.column.id)
         elif key is not None and not self._on_bar(event.x):
             if event.chain == 2 and not event.ctrl:
-                # The first click chose the row; another one may be at that position by now.
+                # Open the row that the first click selected. A different row may be under the pointer by now.
                 self.select()
                 return
             self.move_to(key)
@@ -530,7 +534,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def watch_has_focus(self, has_focus: bool) -> None:
-        """Draws the cursor row bright with focus, and dim without."""
+        """Redraws the table, because the selected row is highlighted more brightly while the table has the focus."""
         super().watch_has_focus(has_focus)
         if self.is_running:
             self._sync()

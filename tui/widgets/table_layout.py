@@ -26,15 +26,15 @@ Painted = tuple[Line, str]
 
 #: Seconds that a changed cell stays highlighted.
 HIGHLIGHT_SECONDS = 1.0
-#: Maximum seconds between checks of a row that does not change.
+#: Maximum seconds between re-renders of a row to update its ages. Rows that do not change are re-rendered less often.
 MAX_TICK_INTERVAL = 15.0
-#: Minimum width for a blank line above headings, where rows have several lines.
+#: In tables with multi-line rows, group headings get a blank line above them if the table is at least this wide.
 SPACED_HEADINGS_WIDTH = 100
 
 _NO_SPAN: Span = (" ", "")
 _NO_CELLS: frozenset[int] = frozenset()
 _BARS = 8
-#: Lines that the message of an empty list takes, with the heading.
+#: Lines reserved for the header and the message of an empty table.
 _MESSAGE = 5
 #: Seconds after which a column that was dropped for being mostly empty is measured again.
 _MEASURE_INTERVAL = 5.0
@@ -49,9 +49,9 @@ class TableLook(Struct, frozen=True):
     notice: Sequence[Line] = ()
     filter_text: str = ""
     hint: str = ""
-    """Suggested filter values, shown when nothing matches."""
+    """A hint to show if no row matches the filter, such as the values that the filtered field can have."""
     highlight: str = "bold"
-    """Text attribute of recently changed cells."""
+    """The text style, such as bold or underline, that highlights recently changed cells."""
 
 
 class TableLayout:
@@ -69,15 +69,17 @@ class TableLayout:
         """Whether the user has moved the cursor. Until then, the list stays scrolled to the top."""
         self._wide = False
         self.first = ""
-        """ID of the sort column, if it has a ``Column.group``. That group's columns are the last to be hidden for lack
-        of space.
+        """ID of the column that the table is sorted by, if it belongs to a group of columns, such as the resource
+        metrics.
+
+        Otherwise empty. If the table is too narrow, the columns of that group are the last to be hidden.
         """
         self._content: rows.ColumnMeasurements | None = None
         """Column measurements. ``None`` until a cell is truncated, since most lists never need measuring."""
         self._measure_at = inf
         """Time at which the columns are next measured."""
         self._opened: Key | None = None
-        """The expanded row, in tables that expand only the row under the cursor."""
+        """Key of the row whose extra lines, such as an error, are shown. Used if only the selected row shows them."""
         self._blocks: dict[Key, rows.RenderedRow] = {}
         self._before: dict[Key, rows.RenderedRow] = {}
         self._under: dict[Key, int] = {}
@@ -88,8 +90,9 @@ class TableLayout:
         self.lost = ""
         """Why the selected row disappeared, such as ``web no longer exists``; empty while a row is selected."""
         self._end: tuple[Line, ...] = ()
-        """Lines drawn after the last table row: the notice for a selected row that has disappeared from the end of the
-        table.
+        """Lines drawn after the last table row.
+
+        If the last row was selected and has disappeared, they hold a notice such as ``web no longer exists``.
         """
 
     # Size and rows
@@ -106,9 +109,11 @@ class TableLayout:
         self.reveal()
 
     def anchor(self) -> tuple[Key | None, int]:
-        """Returns the key and screen line of the row to hold still, so that an update does not make the table jump.
+        """Returns the key and screen line of a row that should stay in place during an update, so the view does not
+        jump.
 
-        The key is ``None`` if the table should stay scrolled to the top.
+        This is the selected row if it is visible, or else the top row. The key is ``None`` if the table should stay
+        scrolled to the top.
         """
         model, scroll = self.model, self.scroll
         if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):
@@ -193,13 +198,13 @@ class TableLayout:
         at = next((number for number, slot in enumerate(self.slots) if slot.column.id not in ("state", "kind")), 0)
         name = plain(block.cells[at]).strip() if block is not None and at < len(block.cells) else ""
         if name or not self.lost:
-            # A row that a filter hides is still there.
+            # If the row is still in the model, it was only filtered out.
             fate = "no longer matches" if lost[0] in self.model.rows else "no longer exists"
             self.lost = f"{name or 'the row'} {fate}"
         return ((("▌", "muted"), (" ", ""), (self.lost, "muted")),) if self.model.order else ()
 
     def _height_changed(self, delta: Delta) -> bool:
-        """True if a changed row now has a different number of lines."""
+        """Returns whether any changed row now takes up a different number of lines."""
         if self.spec.extra_lines is None:
             return False
         line_counts = self._under
@@ -233,7 +238,7 @@ class TableLayout:
         room = max(1, self.width - rows.LEFT - rows.RIGHT)
         lines = foot(ctx, self.model.location, room) if foot is not None and ctx is not None else ()
         pinned = [(("  ", ""), *cut_line(line, room)) for line in lines]
-        # An empty list keeps room for its message only.
+        # The footer may take a third of the height. In an empty table, it may take all but the message's lines.
         max_lines = max(0, self.height // 3, 0 if self.model.order else self.height - _MESSAGE)
         if 0 < max_lines < len(pinned):
             # Say how many lines were omitted.
@@ -319,9 +324,9 @@ class TableLayout:
         return True
 
     def tick(self, now: float, measured: RenderContext | None = None) -> bool:
-        """Re-renders the visible rows to keep ages current. Returns whether any row changed.
+        """Re-renders the visible rows so that ages, such as ``5m``, stay current. Returns whether any row changed.
 
-        Pass ``measured`` to show new metrics too, such as CPU usage.
+        To update metrics such as CPU usage instead, pass a render context with the new metrics as ``measured``.
         """
         model = self.model
         if model.ctx is None:

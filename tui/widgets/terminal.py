@@ -1,4 +1,4 @@
-"""Shows an emulated terminal, with scrollback, search, selection and the mouse."""
+"""The widget that shows an emulated terminal, with scrollback, search, text selection and mouse support."""
 
 from __future__ import annotations
 
@@ -30,12 +30,16 @@ from tui.widgets.scrolling import WHEEL, lines_for_step
 
 #: Seconds between repaints during a flood of output.
 _FLOOD_FRAME = 0.05
-#: The first and the end column of a highlight, and its style or ``INVERTED``.
+#: A highlighted part of a row: (start column, end column, style or ``INVERTED``). The end is exclusive.
 _Mark = tuple[int, int, str]
 
 
 def draw_row(row: str, marks: tuple[_Mark, ...], left: int, width: int, painter: Painter) -> Strip:
-    """Draws ``width`` cells of a row from column ``left``, each exactly where the emulator has it."""
+    """Renders ``width`` cells of a terminal row, starting at column ``left``.
+
+    ``marks`` are the column ranges to highlight. Wide characters are padded or replaced where needed, so that every
+    character appears in the column where the terminal emulator placed it.
+    """
     texts, pens = cells(row)
     missing = left + width + 1 - len(texts)
     texts += " " * missing
@@ -44,7 +48,7 @@ def draw_row(row: str, marks: tuple[_Mark, ...], left: int, width: int, painter:
         if start < len(texts) and not texts[start]:
             start -= 1
         pens[start:stop] = [pen + style if style == INVERTED else style for pen in pens[start:stop]]
-    # A wide character that an edge cuts in half becomes a blank.
+    # If the left or right edge of the view cuts a double-width character in half, draw a space instead.
     if not texts[left + width]:
         texts[left + width - 1] = " "
     texts[left] = texts[left] or " "
@@ -65,15 +69,19 @@ def draw_row(row: str, marks: tuple[_Mark, ...], left: int, width: int, painter:
 
 
 class TerminalView(CachedWidget, can_focus=True):
-    """Draws an ``Emulator``. The owner feeds and resizes it, calls ``update``, and handles the keys."""
+    """Displays the screen of a terminal emulator.
+
+    The page that contains this widget passes output to the emulator, resizes it, and handles key presses. It must call
+    ``update`` after the emulator's screen has changed.
+    """
 
     DEFAULT_CSS = "TerminalView { width: 1fr; height: 1fr; }"
 
     class Scrolled(Message):
-        """Posted when the mouse changes ``scrolled``."""
+        """Posted when the user scrolls through the terminal's history with the mouse."""
 
     class Resized(Message):
-        """Posted when the size changes, so that the owner resizes the emulator and the remote terminal."""
+        """Posted when the widget is resized, so that its page can resize the emulator and the remote terminal."""
 
     def __init__(
         self, emulator: Emulator, *, send: Callable[[bytes], None], copy: Callable[[str], None], id: str | None = None
@@ -83,25 +91,33 @@ class TerminalView(CachedWidget, can_focus=True):
         self._send, self._copy = send, copy
         self._typing = False
         self._held: int | None = None
-        """Number of the first visible row; ``None`` while following the screen."""
+        """Number of the first visible row while the view is scrolled back or frozen; ``None`` while it follows new
+        output.
+        """
         self._left = 0
         self._shown: list[tuple[str, tuple[_Mark, ...], int]] = []
         self._needle = ""
         self._matches: list[tuple[Point, Point]] = []
         self._match = -1
         self._searched: dict[int, str] = {}
-        """The rows of the screen at the time of the search. A row that has changed since has no highlights."""
+        """The terminal's screen rows at the time of the last search, by row number.
+
+        Search matches are not highlighted in rows that have changed since then.
+        """
         self._selection: tuple[Point, Point] | None = None
-        """The cells where the selection was started and where it ends now."""
+        """The (row, column) positions at which the text selection starts and ends; ``None`` if nothing is selected."""
         self._by_line = False
         self._pressed: Point | None = None
         self._button = NO_BUTTON
-        """The button that the program believes to be down."""
+        """The mouse button last reported as pressed to the program in the terminal; ``NO_BUTTON`` after its release."""
         self._drawn_at, self._drawn_fed, self._waiting = 0.0, 0, False
 
     @property
     def typing(self) -> bool:
-        """Whether keys go to the program. Only then is the cursor drawn and the mouse forwarded."""
+        """Whether key presses are sent to the program running in the terminal.
+
+        The cursor is drawn, and mouse events are sent to the program, only while this is true.
+        """
         return self._typing
 
     @typing.setter
@@ -111,7 +127,7 @@ class TerminalView(CachedWidget, can_focus=True):
 
     @property
     def scrolled(self) -> int:
-        """Rows between the top of the view and the live screen."""
+        """How many rows the user has scrolled back in the terminal's history; 0 if the latest output is shown."""
         return self.emulator.top - self._top
 
     @property
@@ -120,7 +136,7 @@ class TerminalView(CachedWidget, can_focus=True):
 
     @property
     def current(self) -> int:
-        """The 1-based number of the current match, or 0 if there is none."""
+        """The 1-based number of the current search match, or 0 if there is none."""
         return self._match + 1
 
     @property
@@ -138,7 +154,7 @@ class TerminalView(CachedWidget, can_focus=True):
     # Drawing
 
     def update(self) -> None:
-        """Repaints the rows that have changed; during a flood of output, at a limited rate."""
+        """Repaints the rows that have changed. While output arrives very quickly, repaints are rate-limited."""
         if self._waiting:
             return
         wait = self._drawn_at + _FLOOD_FRAME - time.monotonic()
@@ -188,7 +204,10 @@ class TerminalView(CachedWidget, can_focus=True):
         self._sync()
 
     def notify_style_update(self) -> None:
-        """Also tells the emulator the theme's colours, from which programs such as vim choose theirs."""
+        """Passes the theme's text and background colours to the terminal emulator after a style change.
+
+        Programs such as vim query these colours to choose a light or dark colour scheme.
+        """
         super().notify_style_update()
         if self.is_attached:
             text, background = THEMED["text"], THEMED["bg"]
@@ -202,12 +221,19 @@ class TerminalView(CachedWidget, can_focus=True):
     # Scrollback
 
     def _hold(self, top: int) -> None:
-        """Scrolls to a row. At the live screen the view follows again, unless there is a selection to keep in view."""
+        """Scrolls so that row ``top`` is the first visible row.
+
+        Scrolling to the bottom makes the view follow new output again, unless text is selected: new output would then
+        scroll the selection out of view.
+        """
         live = self.emulator.top
         self._held = None if top >= live and not self._selection else max(min(top, live), self.emulator.first)
 
     def move(self, move: str) -> None:
-        """Scrolls by a step of ``MOVES``, or moves the end of a keyboard selection."""
+        """Scrolls the terminal. If the user is selecting rows with the keyboard, a vertical move extends the selection.
+
+        ``move`` is ``up``, ``down``, ``page-up``, ``page-down``, ``home``, ``end``, ``left`` or ``right``.
+        """
         first, top = self.emulator.first, self._top
         if move in ("left", "right"):  # rows from before a resize can be wider than the view
             widest = max((cell_len(plain(row)) for row, _, _ in self._shown), default=0)
@@ -225,20 +251,20 @@ class TerminalView(CachedWidget, can_focus=True):
         self._sync()
 
     def follow(self) -> None:
-        """Returns to the live screen, and ends the selection and the search."""
+        """Scrolls to the latest output and follows it. Also clears the text selection and the search."""
         if self._held is not None or self._selection or self._needle or self._left:
             self._held, self._selection, self._left = None, None, 0
             self.search("")
 
     def search(self, text: str) -> None:
-        """Highlights the matches of ``text``, and goes to the last one that is not below the view."""
+        """Highlights all matches of ``text``, and jumps to the nearest one, searching up from the view's last row."""
         self._needle = text
         self._find()
         below = bisect_left(self._matches, ((self._top + self._height, 0),))
         self._go_to_match(max(below - 1, 0))
 
     def step(self, direction: int) -> bool:
-        """Goes to the next (1) or previous (-1) match, wrapping around. Returns whether there is one."""
+        """Moves to the next (1) or previous (-1) search match, wrapping around. Returns whether a match exists."""
         at = self._matches[self._match] if self._matches else None
         self._find()
         index = bisect_left(self._matches, at) if at else 0
@@ -262,7 +288,11 @@ class TerminalView(CachedWidget, can_focus=True):
     # Selection and text
 
     def toggle_selection(self) -> None:
-        """Starts a selection of whole rows, at the current match or else the cursor if visible; or ends it."""
+        """Starts selecting whole rows with the keyboard, or cancels the current selection.
+
+        The selection starts at the current search match if that is visible, or else at the cursor if that is visible,
+        or else at the bottom row of the view.
+        """
         top = self._top
         if self._selection:
             self._selection = None
@@ -294,7 +324,10 @@ class TerminalView(CachedWidget, can_focus=True):
     # Mouse
 
     def _forwards(self, event: events.MouseEvent) -> bool:
-        """Returns whether the mouse belongs to the program. Shift takes it back, as in xterm."""
+        """Returns whether to send a mouse event to the program running in the terminal.
+
+        As in xterm, holding Shift bypasses the program, so that the user can still select text and scroll.
+        """
         return self._typing and bool(self.emulator.modes.mouse) and not event.shift and not self.scrolled
 
     def _forward(self, action: Action, button: int, event: events.MouseEvent) -> None:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 _TONES = {"connect": "accent", "accept": "ok", "reset": "err", "refused": "err", "too big": "err", "missed": "warn"}
 _DELIVERY_LABELS = {"yes": ("yes", "muted"), "lost": (f"{sym('fail')} lost", "err"), "missed": ("? maybe", "warn")}
-#: Panes narrower than this show one line for the file and none per container.
+#: Panes narrower than this omit the packet counts per container and the snapshot length.
 _NARROW = 90
 #: Maximum number of unreachable pairs listed.
 _MAX_PAIRS = 3
@@ -189,5 +189,5 @@ def capture_table(
     )
 
 
-#: The table without a capture, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 CAPTURE: TableSpec[Packet] = capture_table(lambda: ())

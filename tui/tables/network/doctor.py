@@ -64,7 +64,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
         if unseen := self.unprobed:
             rows.append(DoctorRow("partial", f"{listing(list(unseen), 4)} could not be probed", "unknown"))
         if note := report.one_shot_note:
-            rows.append(DoctorRow("one-shot", note, "unknown"))
+            rows.append(DoctorRow("fallback", note, "unknown"))
         if report.manager_problem:
             rows.append(DoctorRow("partial", f"Only this node was checked. {report.manager_problem}", "unknown"))
         if checks := report.port_checks:
@@ -78,7 +78,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
     @property
     def unprobed(self) -> dict[str, str]:
-        """Maps each node where the diagnostic script could not run to a message with the reason and the fix."""
+        """Maps the name of each node where dnet-tui could not run its network checks to the reason."""
         return {name: one.reason for name, one in self.report.nodes.items() if one.method is None}
 
     def _history_summary(self) -> str:
@@ -134,7 +134,7 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
     elif row.label == "passed":
         for text in result.report.passed:
             sheet.text(bullet("check"), text, hang=2)
-    elif row.label == "one-shot":
+    elif row.label == "fallback":
         sheet.text(row.text)
     elif row.label == "partial":
         sheet.text(result.report.manager_problem)
@@ -214,5 +214,5 @@ def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[Doc
     )
 
 
-#: The table without a report, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 DOCTOR = doctor_table(lambda: None)

@@ -53,7 +53,7 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 
 
 def networks_with(driver: str, snapshot: Snapshot) -> tuple[Network, ...]:
-    """Returns the networks that use a driver, sorted by name."""
+    """Returns the networks that use ``driver``, sorted by name."""
     return tuple(sorted((n for n in snapshot.networks.values() if n.driver == driver), key=lambda n: n.name))
 
 
@@ -135,7 +135,7 @@ _SCOPES = {
     "plugin": "set by the plugin",
 }
 
-#: The driver list; rows are two lines high. ``enter`` goes to ``Location("networks", argument=row.name)``.
+#: The table of network drivers. Rows are two lines high. Enter lists the networks that use the selected driver.
 DRIVER_TABLE: TableSpec[DriverRow] = TableSpec(
     id="drivers",
     title="Drivers",

@@ -1,4 +1,4 @@
-"""The table of a network's endpoints."""
+"""The table of a network's endpoints: the tasks, containers and load balancers that are attached to it."""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("traffic", traffic)
     sheet.quote("Last connection", forward.problem, "err")
     sheet.gap()
-    sheet.note("The forward closes when dnet-tui exits. If the swarm replaces the container, it moves to the new one.")
+    sheet.note("The forward closes when dnet-tui exits. If the container is replaced, it switches to the new one.")
     args = ["dnet-tui", "forward", forward.name, "--port", str(forward.port), "--local", str(forward.local)]
     command = quoting.join([*args, *(["--all-users"] if forward.users is None else [])])
     compact = (
@@ -85,5 +85,5 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
     )
 
 
-#: The table without a session, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 FORWARDS: TableSpec[Forward] = forwards_table(lambda: ())

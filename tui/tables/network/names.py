@@ -43,7 +43,7 @@ def _expected(row: NameComparison, ctx: RenderContext) -> str:
 
 def _group(row: NameComparison, _: RenderContext) -> tuple[int, str]:
     if row.fault is not None:
-        return 0, "Faults"
+        return 0, "Problems"
     if row.entry.host is not None:
         return 1, "Used by this container"
     network = row.addresses.network if row.addresses is not None else None
@@ -93,5 +93,5 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
     )
 
 
-#: The table without a session, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 NAMES: TableSpec[NameComparison] = names_table(lambda: None)

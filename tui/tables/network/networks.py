@@ -75,7 +75,7 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
         elif key.kind is Kind.CONTAINER and key.id in snapshot.containers:
             keys |= {Key(Kind.NETWORK, a.network_id) for a in snapshot.containers[key.id].networks if a.network_id}
         elif key.kind in (Kind.SERVICE, Kind.TASK, Kind.CONTAINER):
-            # Removed: its networks are no longer known.
+            # The object was removed, so there is no way to tell which networks it was on.
             return None
     return keys
 

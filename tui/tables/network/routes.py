@@ -1,4 +1,7 @@
-"""The table of routes: where the labels of reverse proxies send each host and path."""
+"""The table of reverse proxy routes, which shows the service that each host name and URL path is forwarded to.
+
+The routes come from the Traefik and caddy-docker-proxy labels on services and containers.
+"""
 
 from __future__ import annotations
 
@@ -30,13 +33,13 @@ _STATES = ("failing", "degraded", "inactive", "unknown", "valid")
 
 
 class RouteRow(Struct, frozen=True):
-    """One host and path of a route."""
+    """A row in the table of reverse proxy routes. A route has one row for each host name and URL path it matches."""
 
     route: ProxyRoute
     host: str
     path: str
     url: str
-    """A URL that takes the route; empty if its rule names no single host."""
+    """An example URL that matches this row; empty if the host is not a literal name or the path is a regex."""
     state: str
     reason: str
 
@@ -57,7 +60,11 @@ def _rows(snapshot: Snapshot, files: StaticFiles) -> Iterator[RouteRow]:
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> tuple[()] | None:
-    """Rebuilds all rows, except for the frequent changes of tasks that cannot be a proxy's."""
+    """Returns ``None`` if ``changes`` may affect proxy routes, so that all rows are rebuilt; otherwise ``()``.
+
+    Tasks change often, so the tasks and containers of services that publish no ports are ignored. Such a service is
+    assumed not to be a reverse proxy.
+    """
 
     def matters(key: Key) -> bool:
         task = snapshot.tasks.get(key.id) or snapshot.containers.get(key.id)
@@ -83,7 +90,7 @@ def _url(snapshot: Snapshot, route: ProxyRoute, host: str, path: str) -> str:
     published = {one.target: one.port for one in relations(snapshot).ports_of(route.proxy.workload.key)}
 
     def preference(binding: tuple[int, bool]) -> tuple[bool, ...]:
-        # A binding whose port is not known may not have TLS.
+        # Prefer TLS if the port is known. If it is unknown (0), prefer plain HTTP, since TLS may not be set up.
         return binding[0] in published, binding == (443, True), binding == (80, False), bool(binding[0]) == binding[1]
 
     port, tls = max(route.bindings, key=preference, default=(0, False))
@@ -94,7 +101,10 @@ def _url(snapshot: Snapshot, route: ProxyRoute, host: str, path: str) -> str:
 
 
 def _place_cell(row: RouteRow, ctx: RenderContext) -> Line:
-    """Marks the routes without TLS, since a host often has one of each."""
+    """Formats the HOST AND PATH cell of a reverse proxy route.
+
+    Routes without TLS get the prefix ``http://``, because the same host often has both an HTTP and an HTTPS route.
+    """
     return line(("http://" if row.url.startswith("http:") else "", "muted"), redacted_text(row.place))
 
 
@@ -129,14 +139,14 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("proxy", f"{route.proxy.name} ({route.proxy.kind})")
     sheet.fact("router", route.name)
     sheet.fact("rule", rule)
-    sheet.fact("through", listing(route.middlewares, 12) if route.middlewares else "")
+    sheet.fact("middleware", listing(route.middlewares, 12) if route.middlewares else "")
     sheet.fact("target", target)
     sheet.fact("network", " or ".join(one.name for one in route.networks))
     for problem in route.problems:
         sheet.section("Problem", problem.fault.message, *map(muted, problem.fault.evidence))
         sheet.quote("Fix", problem.fault.fix, "accent")
     sheet.gap()
-    sheet.note("The state comes from labels and settings. A trace sends a request.")
+    sheet.note("The state is based only on labels and settings. Run a trace to test the route with a real request.")
     fault = route.problems[0].fault if route.problems else None
     compact = (
         one_row("rule", rule, cells=cells),
@@ -149,7 +159,10 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
-    """Returns the definition of the table. ``files`` returns the static configuration files read so far."""
+    """Returns the definition of the table of reverse proxy routes.
+
+    ``files`` returns the proxies' static configuration files, such as ``traefik.yml``, that have been read so far.
+    """
     return TableSpec(
         id="routes",
         title="Routes",
@@ -182,7 +195,7 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
         detail=_detail,
         empty=(
             "No routes.",
-            "Routes come from the labels for Traefik and caddy-docker-proxy. :trace URL follows any proxy.",
+            "Routes are read from Traefik and caddy-docker-proxy labels. For other proxies, use :trace URL.",
         ),
         needs=frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONTAINER}),
         shows_ages=False,

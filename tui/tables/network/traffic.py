@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     # Imported on first use, to keep startup fast.
     from tui.details.traffic import TrafficRow
 
-#: Minimum width for showing several rows about missing data.
+#: Below this width, the count of unlisted connections is shown only if the footer has no other lines.
 _WIDE_FOOTER = 100
 
 
@@ -151,5 +151,5 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
     )
 
 
-#: The table without a session, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 TRAFFIC: TableSpec[TrafficRow] = traffic_table(lambda _, __: (), pairs=True)

@@ -1,1 +1,1 @@
-"""The lists that belong to one stack."""
+"""Tables about a single stack: its deployment history and available image updates."""

@@ -1,4 +1,7 @@
-"""The list of a stack's revisions, with the difference between two of them or from the running services."""
+"""The table of a stack's revisions. dnet-tui saves a revision each time it deploys the stack.
+
+The detail pane compares two revisions with each other, or one revision with the running services.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,10 @@ class RevisionRow(Struct, frozen=True):
     stack: str
     revision: Revision
     changes: _Changes | None
-    """What it changed; ``None`` if it or its predecessor is unreadable or no longer kept."""
+    """How the services in this revision of the stack differ from the previous revision.
+
+    ``None`` if either revision is unreadable or has been deleted.
+    """
     is_current: bool = False
 
     @property
@@ -38,7 +44,7 @@ class RevisionRow(Struct, frozen=True):
         return Key(Kind.ENGINE, f"revision/{self.revision.id}")
 
 
-#: Compares two revisions; ``None`` in place of the first stands for the running services.
+#: Compares two revisions. If the first is ``None``, compares the running services with the second.
 Compare = Callable[["Revision | None", "Revision"], "_Changes"]
 
 
@@ -111,5 +117,5 @@ def revisions_table(
     )
 
 
-#: The table without a stack, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 REVISIONS = revisions_table(tuple, tuple, lambda _, __: ())

@@ -1,4 +1,4 @@
-"""The list of the images of a stack's services, with whether their registries have newer digests."""
+"""The table that shows, for each service of a stack, whether the registry has a newer image for its tag."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from tui.text.symbols import state
 if TYPE_CHECKING:
     from backends.newer_images import ImageComparison
 
-#: Returns the result for a service's image; ``None`` until it arrives.
+#: Returns how a service's image compares with the registry's; ``None`` until the registry has responded.
 Results = Callable[[Service], "ImageComparison | None"]
 NEWER = "newer digest available"
-#: For each verdict, in sort order: the state whose symbol and colour it has, and its explanation.
+#: Maps each text of the REGISTRY column, in sort order, to (state that gives its symbol and colour, explanation).
 _VERDICTS = {
     NEWER: ("stale", "The tag now points to a different image."),
     "unknown": ("unknown", ""),
@@ -101,5 +101,5 @@ def updates_table(results: Results) -> TableSpec[Service]:
     )
 
 
-#: The table without results, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 UPDATES = updates_table(lambda _: None)

@@ -1,1 +1,1 @@
-"""The tables of the timeline: incidents, the evidence for one of them, and gaps."""
+"""The tables of the timeline page: past incidents, the evidence for an incident, and periods with missing data."""

@@ -1,4 +1,4 @@
-"""The list of what a timeline does not know, with the reasons."""
+"""The table of gaps in the cluster's timeline: periods for which a data source, such as a log, has no data."""
 
 from __future__ import annotations
 
@@ -25,17 +25,21 @@ class GapRow(Struct, frozen=True):
     name: str
     key: Key
     uncovered: tuple[HistoryGap, ...]
-    """The parts that no other source covers."""
+    """The periods within this gap for which no other data source has data either."""
 
     @property
     def order(self) -> tuple[bool, bool, str, float]:
-        """The gaps of the whole cluster come first, then those of nodes."""
+        """The row's sort key. Data gaps of the whole cluster come first, then those of nodes, then the rest."""
         lane = self.gap.lane
         return lane is not None, lane is not None and lane.kind is not Kind.NODE, self.name, self.gap.start
 
 
 def _joined(gaps: Iterable[HistoryGap]) -> Iterable[HistoryGap]:
-    """Joins the gaps that touch, and differ only in their period and in whether they are total."""
+    """Merges data gaps that overlap or are at most a second apart.
+
+    Gaps are merged only if all their fields other than ``start``, ``end`` and ``total`` are equal, so they must have
+    the same data source and reason, and concern the same node or service.
+    """
     runs: dict[HistoryGap, list[HistoryGap]] = {}
     for gap in sorted(gaps, key=lambda gap: gap.start):
         run = runs.setdefault(replace(gap, start=0.0, end=0.0, total=False), [])
@@ -67,7 +71,7 @@ def gap_rows(timeline: Timeline | None) -> Iterable[GapRow]:
 
 def _impact(row: GapRow, now: float) -> str:
     if not row.uncovered:
-        return "some incidents may be missing; other sources show the rest"
+        return "some incidents may be missing; only other data sources cover this period"
     first, last = row.uncovered[0].start, row.uncovered[-1].end
     if len(row.uncovered) > 1:
         return f"nothing is known about {len(row.uncovered)} periods from {period(first, last, now)}"
@@ -116,10 +120,10 @@ def gaps_table(get_timeline: Callable[[], Timeline | None]) -> TableSpec[GapRow]
         reports_lost_row=False,
         fault=lambda r, ctx: bool(r.uncovered),
         detail=_detail,
-        empty=("No gaps.", "Every source covers the whole period."),
+        empty=("No gaps.", "All data sources cover the whole period."),
         shows_ages=False,
     )
 
 
-#: The table without a timeline, for key bindings and help.
+#: An empty instance of the table, from which key bindings and help are generated.
 GAPS = gaps_table(lambda: None)

@@ -1,4 +1,7 @@
-"""The list of incidents below the timeline's lanes, and the list of the evidence for one incident."""
+"""The table of past incidents, such as node outages, and the table of the evidence for one incident.
+
+Both belong to the timeline page. Evidence consists of log lines, Docker events and other observations.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ _MAX_PREVIEW = 10
 class IncidentRow(Struct, frozen=True):
     incident: Incident
     names: tuple[str, ...] = ()
-    """The names of the incident's lanes."""
+    """The names of the nodes, services and containers involved in the incident."""
 
     @property
     def key(self) -> Key:
@@ -49,7 +52,11 @@ def incident_rows(timeline: Timeline | None) -> list[IncidentRow]:
 
 
 def evidence_rows(incident: Incident) -> Iterable[EvidenceRow]:
-    """A row keeps its key when a later reading adds evidence before it, or words it differently."""
+    """Returns a table row for each distinct piece of evidence for an incident, such as a log line or a Docker event.
+
+    Row keys are built from the time and source, not from the position or text. The cursor therefore stays on its row if
+    a refresh adds earlier evidence or changes the wording.
+    """
     counts = Counter[tuple[float, str]]()
     for position, observation in enumerate(dict.fromkeys(incident.evidence)):
         counts[origin := (observation.at, observation.source)] += 1
@@ -127,13 +134,16 @@ def describe_incident(row: IncidentRow | None, ctx: RenderContext, cells: int) -
 
 
 def evidence_table(get_row: Callable[[], IncidentRow | None]) -> TableSpec[EvidenceRow]:
-    """Every row has the same detail: the description of the incident."""
+    """Returns the definition of the table that lists the evidence for one incident, such as log lines and events.
+
+    The detail pane describes the incident itself, whichever row is selected.
+    """
 
     def get_incident() -> Incident | None:
         return row.incident if (row := get_row()) else None
 
     def time(row: EvidenceRow, _: RenderContext) -> Line:
-        """The description above the list gives the incident's date."""
+        """Formats the time of day only, because the incident's date is already shown above the table."""
         return muted(moment(row.observation.at, row.observation.at))
 
     def other_day(row: EvidenceRow, _: RenderContext) -> str:
@@ -166,6 +176,6 @@ def evidence_table(get_row: Callable[[], IncidentRow | None]) -> TableSpec[Evide
     )
 
 
-#: The tables without a timeline, for key bindings and help.
+#: Empty instances of the tables, from which key bindings and help are generated.
 TIMELINE = incidents_table(tuple)
 INCIDENT = evidence_table(lambda: None)
