@@ -67,18 +67,20 @@ def action_planner(
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
         targets = found(find_container, request.names, snapshot)
-        others = [one for one in targets if not one.service_id]
+        others = [container for container in targets if not container.service_id]
         lines = [*_task_notes(targets, task_effect, snapshot)] if task_effect else []
         if compiled is not None:  # removed containers get their own warning
             removed_ids = {e.id for e in compiled.effects if e.action is Action.REMOVE and e.certain}
             others = [container for container in others if container.id not in removed_ids]
         if not task_effect or others or not targets:
-            lines.append(
-                f"{listing([one.name for one in others] if task_effect and others else request.names)} {effect}."
-            )
+            lines.append(f"{listing([c.name for c in others] if task_effect and others else request.names)} {effect}.")
         if not lines:
             lines.append(f"Stops and removes {listing(request.names)}.")
-        idle = [one.name for one in targets if needs_running is not None and (one.state in RUNNING) != needs_running]
+        idle = [
+            container.name
+            for container in targets
+            if needs_running is not None and (container.state in RUNNING) != needs_running
+        ]
         if idle:
             lines.append(
                 f"{listing(idle)} {'is already running' if needs_running is False else 'is not running'}: no change."
@@ -234,7 +236,7 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
         for container in targets
     ]
     reason = "stopped container matches the filter" if "filter" in request.options else "container is stopped"
-    task_count = sum(bool(one.service_id) for one in targets)
+    task_count = sum(bool(container.service_id) for container in targets)
     notes = (f"Includes {plural(task_count, 'container')} of Swarm tasks: the logs are deleted too.",)
     return PlanSummary(
         f"Remove {plural(len(targets), 'stopped container')}{on_node(snapshot)}",

@@ -64,8 +64,8 @@ def as_run(
     full_config, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in full_config.items() if value != image.get(key)}
     mode = str(host.get("NetworkMode") or "")
-    borrowed_name = mode == "host" or mode.startswith("container:") or host.get("UTSMode") == "host"
-    if borrowed_name or str(inspected.get("Id", "")).startswith(config.get("Hostname") or ""):
+    shares_hostname = mode == "host" or mode.startswith("container:") or host.get("UTSMode") == "host"
+    if shares_hostname or str(inspected.get("Id", "")).startswith(config.get("Hostname") or ""):
         config.pop("Hostname", None)
     body = {**config, "HostConfig": host}
     flag_values = {

@@ -176,7 +176,7 @@ def _fill_storage(body: Spec, host: Spec, flag_values: FlagValues, env: CommandE
 
 def _fill_ports(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnvironment) -> None:
     exposed = {}
-    for port, binding in (one for ports in flag_values.get("publish", ()) for one in ports):
+    for port, binding in (pair for ports in flag_values.get("publish", ()) for pair in ports):
         host["PortBindings"].setdefault(port, []).append(binding)
         exposed[port] = Spec()
     exposed |= {port: Spec() for ports in flag_values.get("expose", ()) for port in ports}
@@ -341,7 +341,7 @@ async def _has_image(image: str, platform: str, recorder: Recorder) -> bool:
     except NotFound:
         return False
     own = [str(inspected[key]) for key in ("Os", "Architecture", "Variant") if inspected.get(key)]
-    return not platform or all(one == other for one, other in zip(own, platform.split("/"), strict=False))
+    return not platform or all(actual == wanted for actual, wanted in zip(own, platform.split("/"), strict=False))
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:

@@ -252,8 +252,8 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
                 yield Diagnostic(f"No such image{on_node(snapshot)}: {text}", "IMAGE", miss=Miss.UNKNOWN)
             continue
         # --force can untag an image that is in use, but that removes nothing.
-        helps = text not in forced.refused and not forced.kept
-        yield error(f"{text} {reason}.", "IMAGE", "remove them, or add --force" if helps else "remove them first")
+        force_helps = text not in forced.refused and not forced.kept
+        yield error(f"{text} {reason}.", "IMAGE", "remove them, or add --force" if force_helps else "remove them first")
 
 
 def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

@@ -107,15 +107,15 @@ def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
 def selected(request: ImagePrune, snapshot: Snapshot) -> list[Image]:
     """Returns the images that match the flags and filters of ``docker image prune``, whether or not they are in use."""
     images = filter(pruning.matcher(request, snapshot), own_images(snapshot))
-    every, containerd = request.options.flag("all"), uses_containerd(snapshot)
+    prune_all, containerd = request.options.flag("all"), uses_containerd(snapshot)
     if not containerd:
         bases = {id for image in own_images(snapshot) for id in image.ancestors}
-        return [image for image in images if every or not (image.tags or image.image_id in bases)]
+        return [image for image in images if prune_all or not (image.tags or image.image_id in bases)]
     keys = [key for label in request.filters.get("label!", ()) for key in request.required_keys(label, snapshot)]
     return [
         image
         for image in images
-        if (every or not (image.tags or image.digests)) and all(key in image.labels for key in keys)
+        if (prune_all or not (image.tags or image.digests)) and all(key in image.labels for key in keys)
     ]
 
 
@@ -167,9 +167,9 @@ async def fetch_inputs(
         return request, snapshot
     listed = await Recorder(lookup).list(f"/images/json{query(filters=filters(until=[*request.filters['until']]))}")
     old = {nested(item, "Id"): set(nested(item, "RepoTags") or ()) for item in listed}
-    young = {
+    too_new = {
         image.id: changed(image, created=None)
         for image in own_images(snapshot)
         if image.image_id not in old or not old[image.image_id].issuperset(image.tags)
     }
-    return request, replace(snapshot, images=MappingProxyType({**snapshot.images, **young}))
+    return request, replace(snapshot, images=MappingProxyType({**snapshot.images, **too_new}))

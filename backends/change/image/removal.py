@@ -96,21 +96,21 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
         unnamed = container.name.rpartition(".")[0] if container.task_id else container.name
         name = index.task_name(task) if task is not None else unnamed
         (running if container.state in RUNNING else stopped).append(name or container.id[:12])
-    if not running and isinstance(resource, Image) and _is_borrowed(resource, snapshot):
+    if not running and isinstance(resource, Image) and _is_used_by_relay(resource, snapshot):
         running.append("dnet-tui's relay service (:unlink removes it)")
     return listing(running), listing(stopped)
 
 
-def _is_borrowed(image: Image, snapshot: Snapshot) -> bool:
+def _is_used_by_relay(image: Image, snapshot: Snapshot) -> bool:
     """Returns whether ``image`` is in use by the temporary service that dnet-tui starts to reach nodes without SSH.
 
     This needs its own check, because dnet-tui hides that service's containers from its container list.
     """
-    borrowed = [relay.image for relay in snapshot.relays.values() if relay.node_id == image.node_id]
+    relay_images = [relay.image for relay in snapshot.relays.values() if relay.node_id == image.node_id]
     return any(
         (_digest(name) or name) in (image.image_id, *map(_digest, image.digests))
         or (not _digest(name) and with_tag(name) in image.tags)
-        for name in borrowed
+        for name in relay_images
     )
 
 

@@ -110,11 +110,11 @@ async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) 
     if problem := reference_error(request.name):
         raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)
-    every = request.options.flag("all-tags")
-    if every and request.name != repository(request.name):
+    all_tags = request.options.flag("all-tags")
+    if all_tags and request.name != repository(request.name):
         raise refuse("tag can't be used with --all-tags/-a", "NAME", name)
     platform = request.options.text("platform")
-    params = {"fromImage": name, **({} if every else {"tag": tag}), **({"platform": platform} if platform else {})}
+    params = {"fromImage": name, **({} if all_tags else {"tag": tag}), **({"platform": platform} if platform else {})}
     headers = {"X-Registry-Auth": await asyncio.to_thread(env.credentials, request.name)}
     recorder.write("POST", f"/images/create{query(**params)}", headers=headers)
 

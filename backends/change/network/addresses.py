@@ -140,9 +140,9 @@ def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) 
     Free addresses that start with ``typed`` come first. They are followed by at most one matching address that is
     already taken, labelled with its owner.
     """
-    following = free_addresses(network, snapshot, version, 2 if not typed else 64)
+    next_free = free_addresses(network, snapshot, version, 2 if not typed else 64)
     far = far_address(network, snapshot) if version == 4 else ""
-    offered = [AddressChoice(a, "next free" if number == 0 else "free") for number, a in enumerate(following)]
+    offered = [AddressChoice(a, "next free" if number == 0 else "free") for number, a in enumerate(next_free)]
     offered = [c for c in offered if c.address.startswith(typed)][: 2 if far else 3]
     if far and far.startswith(typed) and all(c.address != far for c in offered):
         offered.append(AddressChoice(far, "free, unlikely to be auto-assigned"))

@@ -178,22 +178,22 @@ def _overlapped(
     offered = choose_from(listing(suggest_subnets(subnet, snapshot, used, overlay)))
     parent = parent_of(request)
     for other in subnets.overlapping(subnet, used):
-        same = f"{subnet} overlaps {other.subnet} of {other.used_by}"
+        overlap = f"{subnet} overlaps {other.subnet} of {other.used_by}"
         if other.network is None:
             if parent and other.interface == parent:
                 continue  # a macvlan or ipvlan network is meant to share its parent interface's subnet
             # A bridge network exists only on this node, so it overrides the existing route only here.
             affects_swarm = overlay or any(route.node_id == snapshot.node_id for route in other.routes)
             if affects_swarm and _holds_nodes(other, snapshot):
-                yield error(f"{same}: nodes would lose contact with each other.", "subnet", offered)
+                yield error(f"{overlap}: nodes would lose contact with each other.", "subnet", offered)
             else:
-                yield warning(f"{same}: hosts in that subnet would become unreachable.", "subnet", offered)
+                yield warning(f"{overlap}: hosts in that subnet would become unreachable.", "subnet", offered)
         elif overlay and other.network.driver == "overlay":
-            yield error(f"{same}: tasks on this network would be stuck in the New state.", "subnet", offered)
+            yield error(f"{overlap}: tasks on this network would be stuck in the New state.", "subnet", offered)
         elif not overlay and other.network.node_id == snapshot.node_id and not other.network.is_swarm:
-            yield error(f"Pool overlaps with other one on this address space: {same}.", "subnet", offered)
+            yield error(f"Pool overlaps with other one on this address space: {overlap}.", "subnet", offered)
         elif other.network.node_id in ("", snapshot.node_id) or overlay:
-            yield warning(f"{same}: a container attached to both networks could reach only one.", "subnet", offered)
+            yield warning(f"{overlap}: a container attached to both networks could reach only one.", "subnet", offered)
 
 
 def _holds_nodes(other: subnets.UsedSubnet, snapshot: Snapshot) -> bool:
@@ -217,8 +217,8 @@ def suggest_subnets(
 
     If ``subnet`` is ``None``, only the default address pools are searched.
     """
-    among = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
-    return subnets.free_subnets(used, among)
+    ranges = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
+    return subnets.free_subnets(used, ranges)
 
 
 def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
@@ -230,10 +230,10 @@ def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[t
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)
     wide = max(8, subnet.prefixlen - 8)
-    beside = (str(subnet.supernet(new_prefix=min(wide, subnet.prefixlen))), subnet.prefixlen)
+    nearby = (str(subnet.supernet(new_prefix=min(wide, subnet.prefixlen))), subnet.prefixlen)
     pools = tuple((pool, max(size, subnet.prefixlen)) for pool, size in subnets.pools(snapshot, overlay))
     # A subnet larger than the pool's subnet size is probably a mistake, so the pools come first.
-    return (*pools, beside) if overlay and pools and subnet.prefixlen < pools[0][1] else (beside, *pools)
+    return (*pools, nearby) if overlay and pools and subnet.prefixlen < pools[0][1] else (nearby, *pools)
 
 
 def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
@@ -353,9 +353,9 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
         if problem:
             yield error(problem, flag, hint)
         elif text in held:
-            following = free_addresses(network, snapshot, version, 1)
+            next_free = free_addresses(network, snapshot, version, 1)
             suggestion = (
-                f"use {following[0]}, the next free address" if following else "omit it to get the next free address"
+                f"use {next_free[0]}, the next free address" if next_free else "omit it to get the next free address"
             )
             yield error(f"Address already in use: {text} ({held[text]}).", flag, suggestion)
         elif default:

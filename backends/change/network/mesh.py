@@ -38,17 +38,17 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
         return request
     options = request.options
     mtu = mapping(options.values("opt")).get(MTU, "")
-    with_it = listing([*options.values("subnet"), *([f"an MTU of {mtu}"] if mtu else [])])
+    settings = listing([*options.values("subnet"), *([f"an MTU of {mtu}"] if mtu else [])])
     new = "recreated" if request.name == old.name else f"{request.name} is created"
-    main = [f"{old.name} is removed, and {new}{f' with {with_it}' if with_it else ''}."]
+    main = [f"{old.name} is removed, and {new}{f' with {settings}' if settings else ''}."]
     notes = []
     if services:
-        names, it = listing([s.name for s in services], 8), "its" if len(services) == 1 else "their"
+        names, pronoun = listing([s.name for s in services], 8), "its" if len(services) == 1 else "their"
         ports = sorted({port.published for s in services for port in s.ports if port.mode == "ingress"})
         main = [
             (
-                f"The ingress network can be replaced only while unused. This interrupts {names}: {it} tasks restart "
-                "twice, first without published ports, then with them."
+                f"The ingress network can be replaced only while unused. This interrupts {names}: {pronoun} tasks "
+                "restart twice, first without published ports, then with them."
             ),
             f"{plural(len(ports), 'port')} do{'es' if len(ports) == 1 else ''} not respond meanwhile: "
             f"{listing(list(map(str, ports)), 12)}.",

@@ -87,14 +87,14 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
     shared_networks = {name: n.name for n in reversed(rest) for name in peers(container, n, snapshot)}
     still_connected = [name for name in others if name in shared_networks]
     lost = [name for name in others if name not in shared_networks]
-    by = listing(list(dict.fromkeys(shared_networks[name] for name in still_connected)), 2)
+    via = listing(list(dict.fromkeys(shared_networks[name] for name in still_connected)), 2)
     if not lost:
-        return f"{listing(still_connected, 4)} can still reach the container over {by}; open connections break."
+        return f"{listing(still_connected, 4)} can still reach the container over {via}; open connections break."
     ports = listing(list(dict.fromkeys(f"{p.container_port}/{p.protocol}" for p in container.ports)), 3)
-    still = f"; {listing(still_connected, 2)} can still reach it over {by}" if still_connected else ""
+    still_reachable = f"; {listing(still_connected, 2)} can still reach it over {via}" if still_connected else ""
     return (
         f"{listing(lost, 4)} can no longer reach the container{f' ({ports})' if ports else ''} over {network.name},"
-        f" and any open connections break{still}."
+        f" and any open connections break{still_reachable}."
     )
 
 

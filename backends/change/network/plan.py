@@ -41,8 +41,8 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
         lines.append(f"Addresses from {listing(requested)}.")
     elif driver in ("bridge", "overlay"):
         used = [t for t in used_subnets(snapshot) if t.network is None or overlay == t.network.is_swarm]
-        following = free_subnets(used, pools(snapshot, overlay), 1)
-        lines.append(f"Addresses from the next free subnet{f', most likely {following[0]}' if following else ''}.")
+        next_free = free_subnets(used, pools(snapshot, overlay), 1)
+        lines.append(f"Addresses from the next free subnet{f', most likely {next_free[0]}' if next_free else ''}.")
     if request.options.flag("internal"):
         lines.append("Its containers have no external access.")
     if any(text.partition("=")[0] == "encrypted" for text in request.options.values("opt")):
@@ -88,24 +88,25 @@ def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
 
 def connect(request: NetworkConnect, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     network, container = find_network(snapshot, request.network), find_container(snapshot, request.container)
-    to = network.name if network is not None else request.network
+    network_name = network.name if network is not None else request.network
     name = container.name if container is not None else request.container
     address = request.options.text("ip")
     lines = [
-        f"{name} gets {f'the address {address}' if address else 'an address'} on {to} immediately; nothing restarts."
+        f"{name} gets {f'the address {address}' if address else 'an address'} on {network_name} immediately; "
+        "nothing restarts."
     ]
     aliases = request.options.values("alias")
     if aliases:
         lines.append(f"Aliases on that network: {listing(aliases)}.")
-    return PlanSummary(f"Connect {name} to {to}", tuple(lines))
+    return PlanSummary(f"Connect {name} to {network_name}", tuple(lines))
 
 
 def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     network, container = find_network(snapshot, request.network), find_container(snapshot, request.container)
-    to = network.name if network is not None else request.network
+    network_name = network.name if network is not None else request.network
     if network is None or container is None:
-        line = f"{request.container} leaves {to}; open connections break."
-        return PlanSummary(f"Disconnect {request.container} from {to}", (line,))
+        line = f"{request.container} leaves {network_name}; open connections break."
+        return PlanSummary(f"Disconnect {request.container} from {network_name}", (line,))
     attached = relations(snapshot).attachment(container, network)
     address = attached.ipv4.partition("/")[0] if attached is not None else ""
     names = (
@@ -116,17 +117,19 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
         loses += f" and the {'name' if len(names) == 1 else 'names'} {listing(names)}"
     running = container.state in ("running", "paused")
     lines = [
-        f"{container.name} loses {loses} on {to} immediately. It {'keeps running' if running else 'stays stopped'}."
+        f"{container.name} loses {loses} on {network_name} immediately. "
+        f"It {'keeps running' if running else 'stays stopped'}."
     ]
     if running:
         lines.append(describe_lost_peers(container, network, snapshot))
     notes: tuple[str, ...] = ()
     if container.service_name:
         notes = (
-            f"It is a task of {container.service_name}: only this task is disconnected; the next one joins {to} again.",
+            f"It is a task of {container.service_name}: only this task is disconnected; "
+            f"the next one joins {network_name} again.",
         )
     facts = tuple(disconnect_facts(container, network, snapshot))
-    return PlanSummary(f"Disconnect {container.name} from {to}", tuple(lines), cautions=notes, facts=facts)
+    return PlanSummary(f"Disconnect {container.name} from {network_name}", tuple(lines), cautions=notes, facts=facts)
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
@@ -154,8 +157,8 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
             lines.append("Ports published through the routing mesh stop responding on every node.")
             lines.append("No service can publish such a port until you run docker network create --ingress.")
         elif network.name == GATEWAY:
-            theirs = f"Containers on {node}" if node else "Containers"
-            lines.append(f"{theirs} that are on overlay networks use {GATEWAY} for external traffic.")
+            subject = f"Containers on {node}" if node else "Containers"
+            lines.append(f"{subject} that are on overlay networks use {GATEWAY} for external traffic.")
             lines.append("Docker refuses to remove this network while it is in use, and recreates it when needed.")
         elif node and len(snapshot.nodes) > 1:
             lines.append(f"It is local to {node}: networks with the same name on other nodes are not affected.")

@@ -73,8 +73,8 @@ def summarize_users(users: Sequence[NetworkUser]) -> str:
     """Counts the objects that use a network, as in ``2 services and 1 container``; empty if it is unused."""
     counts = Counter[UsageKind](UsageKind.CONTAINER if user.kind is UsageKind.STOPPED else user.kind for user in users)
     kinds = (UsageKind.SERVICE, UsageKind.CONTAINER, UsageKind.STALE, UsageKind.NETWORK)
-    words = [plural(counts[k], "stale endpoint" if k is UsageKind.STALE else k.value) for k in kinds if counts[k]]
-    return " and ".join((", ".join(words[:-1]), words[-1])) if len(words) > 1 else "".join(words)
+    parts = [plural(counts[k], "stale endpoint" if k is UsageKind.STALE else k.value) for k in kinds if counts[k]]
+    return " and ".join((", ".join(parts[:-1]), parts[-1])) if len(parts) > 1 else "".join(parts)
 
 
 def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:

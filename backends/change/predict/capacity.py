@@ -35,9 +35,9 @@ def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
 
 def needs_room(service: Service) -> bool:
     """Whether the tasks of a service reserve resources or a host port."""
-    wants = service.resources
+    requested = service.resources
     host_port = any(port.mode == "host" and port.published for port in service.ports)
-    return bool(wants.reserve_cpu or wants.reserve_memory or wants.reserve_generic or host_port)
+    return bool(requested.reserve_cpu or requested.reserve_memory or requested.reserve_generic or host_port)
 
 
 def is_too_small(node: Node, resources: Resources) -> bool:
@@ -85,7 +85,9 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
     rivals = [each for each in competitors({*freed, *replaced}, snapshot) if each[0].id != service.id]
     rivals = rivals if needs_room(service) else []
     contested = {node_id for _, _, nodes in rivals for node_id in nodes}
-    doubt = f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may take the free resources first"
+    uncertain_reason = (
+        f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may take the free resources first"
+    )
     snapshot = _without(freed, snapshot)
     eligible = placement(service, snapshot)
     stuck: set[str] = set()
@@ -108,18 +110,20 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
             needed = min(needed, 1 + sum(not _makes_room(placed[id], service, uncontested) for id in replaced))
         if more is not None and more - added < needed:
             doubtful = replaced[max(0, more - added) :]
-            doubt = doubt if rivals else f"there is capacity for {more} of {len(replaced) + added} tasks"
+            uncertain_reason = (
+                uncertain_reason if rivals else f"there is capacity for {more} of {len(replaced) + added} tasks"
+            )
     if start_first:
         if not stuck and not doubtful:
             return list(effects)
         waiting = [replace(e, certain=False) if e.id in replaced or e.delayed else e for e in effects]
         stall = PredictedEffect(Action.STALL, "service", service.name, service.id, certain=bool(stuck))
-        return [*waiting, replace(stall, note=reason if stuck else doubt)]
+        return [*waiting, replace(stall, note=reason if stuck else uncertain_reason)]
     corrected = [
         replace(e, action=Action.EVICT, note=reason) if e.id in stuck and e.action is not Action.EVICT else e
         for e in effects
     ]
-    return [*corrected, *may_stay_pending((effect for effect in effects if effect.id in doubtful), doubt)]
+    return [*corrected, *may_stay_pending((effect for effect in effects if effect.id in doubtful), uncertain_reason)]
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
@@ -141,10 +145,10 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 
     ``service`` has the updated spec that the replacement will use.
     """
-    node, wants = snapshot.nodes.get(old.node_id), service.resources
-    has = old.resources or snapshot.services.get(old.service_id, service).resources
-    generic = all(generic_of(kind)(has) >= count for kind, count in wants.reserve_generic)
-    enough = generic and all(amount(has) >= amount(wants) for amount, _ in _RESOURCES)
+    node, requested = snapshot.nodes.get(old.node_id), service.resources
+    released = old.resources or snapshot.services.get(old.service_id, service).resources
+    generic = all(generic_of(kind)(released) >= count for kind, count in requested.reserve_generic)
+    enough = generic and all(amount(released) >= amount(requested) for amount, _ in _RESOURCES)
     return enough and old.holds_resources and node is not None and node.takes_tasks and matches(service, node)
 
 

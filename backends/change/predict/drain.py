@@ -108,21 +108,21 @@ class Drain:
     def message(self) -> str:
         """A summary for the user of how many tasks the drain moves to other nodes, and how many it only stops."""
         names = listing([node.name for node in self.nodes])
-        going = [moved for moved in self.moved if not moved.stop_only]
-        count, ending = (sum(len(m.tasks) for m in part) for part in (going, [m for m in self.moved if m.stop_only]))
+        moving = [moved for moved in self.moved if not moved.stop_only]
+        count, ending = (sum(len(m.tasks) for m in part) for part in (moving, [m for m in self.moved if m.stop_only]))
         if not self.moved:
             return f"No tasks run on {names}; none will be scheduled there."
         all_global = all(m.service.mode.is_global for m in self.moved if m.stop_only)
         whose = "of global services" if all_global else "of services that are global or never restart"
-        also = (
+        stop_note = (
             f" {plural(ending, 'task')} {whose} stop{'s' if ending == 1 else ''} without a replacement."
             if ending
             else ""
         )
         if not count:
-            return f"No tasks move off {names}.{also}"
-        it = "it" if count == 1 else "them"
-        return f"The swarm stops {plural(count, 'task')} on {names} and starts {it} on other nodes.{also}"
+            return f"No tasks move off {names}.{stop_note}"
+        pronoun = "it" if count == 1 else "them"
+        return f"The swarm stops {plural(count, 'task')} on {names} and starts {pronoun} on other nodes.{stop_note}"
 
     def warnings(self) -> Iterator[str]:
         """Yields one sentence for each risk of the drain, such as tasks that would stay pending or data left behind."""
@@ -199,8 +199,8 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
     destinations = {name for m in moving for name in m.destinations}
     free = sum(_free(node, without) for node in without.nodes.values() if node.name in destinations)
     tasks_listed = Kind.TASK in snapshot.listed
-    served = {relay.node_id for relay in snapshot.relays.values()}
-    linked, full = tuple(node.name for node in nodes if node.id in served), _full_networks(moving, index)
+    relay_node_ids = {relay.node_id for relay in snapshot.relays.values()}
+    linked, full = tuple(node.name for node in nodes if node.id in relay_node_ids), _full_networks(moving, index)
     return Drain(tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, full, linked)
 
 

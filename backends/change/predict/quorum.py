@@ -76,10 +76,10 @@ def is_reachable(node: Node) -> bool:
 
 def demoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
     """Predicts how demoting the managers among ``nodes`` affects the swarm's quorum."""
-    going = [node for node in nodes if is_manager(node)]
+    departing = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
-    after = ManagerCounts(before.managers - len(going), before.reachable - sum(map(is_reachable, going)))
-    return _change(before, after, f"demoting {_names(going)}", _precautions(snapshot, going))
+    after = ManagerCounts(before.managers - len(departing), before.reachable - sum(map(is_reachable, departing)))
+    return _change(before, after, f"demoting {_names(departing)}", _precautions(snapshot, departing))
 
 
 def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
@@ -87,35 +87,35 @@ def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
 
     Such managers become unreachable, but still count towards the total number of managers.
     """
-    going = [node for node in nodes if is_manager(node)]
+    departing = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
-    if len(going) >= before.managers:
+    if len(departing) >= before.managers:
         after = ManagerCounts(0, 0)
     else:
-        after = ManagerCounts(before.managers, before.reachable - sum(map(is_reachable, going)))
-    first = _precautions(snapshot, going)
-    if after.managers and demoting(going, snapshot).after.has_quorum:
-        command = command_line("docker node demote", *(node.name for node in going))
+        after = ManagerCounts(before.managers, before.reachable - sum(map(is_reachable, departing)))
+    first = _precautions(snapshot, departing)
+    if after.managers and demoting(departing, snapshot).after.has_quorum:
+        command = command_line("docker node demote", *(node.name for node in departing))
         first = (f"demote it first, so it no longer counts for quorum: {command}", *first)
-    return _change(before, after, f"{_names(going)} leaving", first)
+    return _change(before, after, f"{_names(departing)} leaving", first)
 
 
 def promoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
     """Returns how promoting ``nodes`` to managers would change the quorum."""
-    coming = [node for node in nodes if not is_manager(node)]
+    promoted = [node for node in nodes if not is_manager(node)]
     before = votes(snapshot)
-    up = sum(1 for node in coming if node.state == "ready")
-    after = ManagerCounts(before.managers + len(coming), before.reachable + up)
-    return _change(before, after, f"promoting {_names(coming)}", ("first bring back the nodes that are down",))
+    up = sum(1 for node in promoted if node.state == "ready")
+    after = ManagerCounts(before.managers + len(promoted), before.reachable + up)
+    return _change(before, after, f"promoting {_names(promoted)}", ("first bring back the nodes that are down",))
 
 
 def _names(nodes: list[Node]) -> str:
     return listing([node.name for node in nodes]) or "no node"
 
 
-def _precautions(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
-    """Suggests how to keep the quorum before the managers in ``going`` leave, such as promoting a worker first."""
-    leaving = {node.id for node in going}
+def _precautions(snapshot: Snapshot, departing: Iterable[Node]) -> tuple[str, ...]:
+    """Suggests how to keep the quorum before the managers in ``departing`` leave, such as promoting a worker first."""
+    leaving = {node.id for node in departing}
     others = [n for n in snapshot.nodes.values() if n.id not in leaving]
     workers = sorted(n.name for n in others if not is_manager(n) and n.state == "ready")
     down = sorted(n.name for n in others if is_manager(n) and not is_reachable(n))

@@ -74,7 +74,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
     for delayed in (False, True):
         if not (group := [volume for volume in volumes if volume.delayed is delayed]):
             continue
-        its = "its" if len(group) == 1 else "their"
+        pronoun = "its" if len(group) == 1 else "their"
         description = (
             f"{plural(len(group), 'anonymous volume')} ({listing(sorted({volume.path for volume in group}), 3)})"
         )
@@ -83,7 +83,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         else:
             certain = [volume.certain for volume in group]
             verb = "Deletes" if all(certain) else "Deletes up to" if any(certain) else "May delete"
-            yield f"{verb} {description}: {its} data is lost."
+            yield f"{verb} {description}: {pronoun} data is lost."
     for effect in effects:
         if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note and not effect.missing:
             yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."

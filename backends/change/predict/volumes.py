@@ -171,11 +171,11 @@ async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspect
     return await _was_unnamed(mount, effect.container, inspector, ())
 
 
-async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs: tuple[str, ...]) -> bool | None:
+async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, visited: tuple[str, ...]) -> bool | None:
     """Returns whether ``mount`` of ``container`` is an anonymous volume; ``None`` if that cannot be determined.
 
     If the container got the mount through ``--volumes-from``, the function recurses into the source container.
-    ``heirs`` lists the containers already visited, to avoid cycles.
+    ``visited`` lists the containers already visited, to avoid cycles.
     """
     details = as_object(await inspector.read(f"/containers/{segment(container)}/json"))
     host, target = as_object(details.get("HostConfig")), mount.get("Destination")
@@ -184,10 +184,10 @@ async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs:
     for source in reversed(host.get("VolumesFrom") or ()):
         name = str(source).partition(":")[0]
         origin = as_object(await inspector.read(f"/containers/{segment(name)}/json"))
-        if not origin or name in heirs or str(origin.get("Created")) > str(details.get("Created")):
+        if not origin or name in visited or str(origin.get("Created")) > str(details.get("Created")):
             return None
         if any((m.get("Name"), m.get("Destination")) == (mount["Name"], target) for m in origin.get("Mounts") or ()):
-            unnamed = await _was_unnamed(mount, name, inspector, (*heirs, name))
+            unnamed = await _was_unnamed(mount, name, inspector, (*visited, name))
             return None if unnamed and nested(details, "State", "Status") == "created" else unnamed
     return True
 

@@ -351,8 +351,8 @@ def _has_stopping_tasks(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
 
 def _monitor(service: Service) -> float:
     """Returns the service's update (or rollback) monitor period: the seconds for which new tasks must keep running."""
-    back = service.update is not None and service.update.state == "rollback_started"
-    config = service.rollback_config if back else service.update_config
+    rolling_back = service.update is not None and service.update.state == "rollback_started"
+    config = service.rollback_config if rolling_back else service.update_config
     return config.monitor if config is not None else _MONITOR
 
 

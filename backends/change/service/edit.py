@@ -67,7 +67,7 @@ def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None
             del flag_values[flag]
     container = nested(source, *CONTAINER) or {}
     image = str(container.get("Image", ""))
-    command = tuple(str(word) for word in container.get("Args") or ())
+    command = tuple(str(argument) for argument in container.get("Args") or ())
     return ServiceCreate(
         image=image.partition("@")[0] or image, command=command, options=OptionSet.of(CREATE, flag_values)
     )
@@ -222,7 +222,7 @@ def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[st
 
 
 def _log(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> list[FlagError]:
-    old, new = ([one.options.values(flag) for flag in ("log-driver", "log-opt")] for one in (original, edited))
+    old, new = ([request.options.values(flag) for flag in ("log-driver", "log-opt")] for request in (original, edited))
     if old == new:
         return []
     if not edited.options.text("log-driver"):

@@ -132,9 +132,9 @@ def _check(mount: Spec) -> None:
         if key in mount and kind != name:
             raise BadValue(f"cannot mix '{name}-*' options with mount type '{kind}'")
     bind = mount.get("BindOptions", {})
-    for option, word in (("ReadOnlyNonRecursive", "writable"), ("ReadOnlyForceRecursive", "readonly")):
+    for option, mode in (("ReadOnlyNonRecursive", "writable"), ("ReadOnlyForceRecursive", "readonly")):
         if bind.get(option) and not mount.get("ReadOnly"):
-            raise BadValue(f"option 'bind-recursive={word}' requires 'readonly' to be specified in conjunction")
+            raise BadValue(f"option 'bind-recursive={mode}' requires 'readonly' to be specified in conjunction")
     if bind.get("ReadOnlyForceRecursive") and bind.get("Propagation") != "rprivate":
         raise BadValue(
             "option 'bind-recursive=readonly' requires 'bind-propagation=rprivate' to be specified in conjunction"
@@ -160,7 +160,7 @@ def show_mount(mount: Any) -> str:
         value = nested({"Type": "volume", **mount}, *path)
         if key == "bind-nonrecursive":
             fields += [
-                f"bind-recursive={word}" for word, option in _BIND_RECURSIVE.items() if nested(mount, path[0], option)
+                f"bind-recursive={mode}" for mode, option in _BIND_RECURSIVE.items() if nested(mount, path[0], option)
             ]
         elif value or key == "target":
             fields.append(key if value is True else f"{key}={show(value or '')}")

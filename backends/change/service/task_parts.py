@@ -66,7 +66,7 @@ class ModePart:
         count, concurrent = replicated.get("Replicas", job.get("TotalCompletions")), job.get("MaxConcurrent")
         max_per_node = nested(spec, "TaskTemplate", "Placement", "MaxReplicas")
         return {
-            "mode": [word for word, key in _MODES.items() if mode.get(key) is not None and word != "replicated"],
+            "mode": [name for name, key in _MODES.items() if mode.get(key) is not None and name != "replicated"],
             "replicas": [] if count is None else [str(count)],
             "max-concurrent": [] if concurrent in (None, count) else [str(concurrent)],
             "replicas-max-per-node": [str(max_per_node)] if max_per_node else [],
