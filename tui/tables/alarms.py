@@ -69,8 +69,8 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
     if alarm.fired_at is not None:
         sheet.head("Notified by")
         for channel in rule.channels:
-            bad = failed if channel == "command" else ""
-            sheet.fact(channel, (f"{sym('fail')} {bad}", "err") if bad else (sym("check"), "ok"))
+            error = failed if channel == "command" else ""
+            sheet.fact(channel, (f"{sym('fail')} {error}", "err") if error else (sym("check"), "ok"))
     sheet.head("Mute", ctx.key_hint("m", "mute"))
     if (until := alarms.mutes.get(alarm.id, 0.0)) > ctx.now:
         sheet.text(f"Muted until {clock(until, ctx.now)}.")

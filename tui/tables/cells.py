@@ -101,7 +101,7 @@ def state_column(
 ) -> Column[R]:
     """Returns the STATE column of a table, which sorts by the severity of ``status``, worst first."""
     options = {"keep": True, "sort_key": "S", **options}
-    return Column("state", "STATE", width, cell, lambda r, ctx: (rank(word := status(r, ctx)), word), **options)
+    return Column("state", "STATE", width, cell, lambda r, ctx: (rank(state := status(r, ctx)), state), **options)
 
 
 def node_column(width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]) -> Column[R]:

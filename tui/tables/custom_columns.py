@@ -46,12 +46,12 @@ def _column(table: TableSpec[Any], text: str) -> Column[Any]:
         raise ValueError(f'{text} is not a valid column; use "name", "name 30" or "label team 12".')
     if label:
         return text_column(label, label.rpartition(".")[2].upper(), width or _WIDTH, _label(label))
-    column = next((one for one in table.columns if one.id == name), None)
+    column = next((candidate for candidate in table.columns if candidate.id == name), None)
     if column is not None:
         return replace(column, width=width or column.width)
     if name in table.filters:
         return text_column(name, name.upper(), width or _WIDTH, table.filters[name])
-    available = dict.fromkeys((*(one.id for one in table.columns), *table.filters))
+    available = dict.fromkeys((*(candidate.id for candidate in table.columns), *table.filters))
     raise ValueError(
         f"{table.title} has no column {name}; available: {', '.join(available)}.{nearest(name, available)}"
     )

@@ -64,7 +64,11 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
         sheet.fact("", _gauge(use, max(8, cells - 12)))
     sheet.fact("docker", size(use.total))
     sheet.fact("prunable", f"{size(use.frees)}")
-    rows = [(plural(freed[key][0], label), size(freed[key][1]), price) for key, label, price in _PARTS if freed[key][0]]
+    rows = [
+        (plural(freed[key][0], label), size(freed[key][1]), side_effect)
+        for key, label, side_effect in _PARTS
+        if freed[key][0]
+    ]
     if rows:
         sheet.grid(("Prune removes", "frees", "side effect"), rows, aligns="lrl")
     count, amount = freed["volume"]
@@ -99,9 +103,9 @@ def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
         out.append(line("  ", (wrap(text, max(20, cells - 4), limit=1)[0], "muted")))
     for refusal in dict.fromkeys(use.clean_up.refusal for use in measured if use.clean_up.refusal):
         out += [line("  ", (row, "warn")) for row in wrap(f"Cannot prune: {refusal}.", max(20, cells - 4), limit=2)]
-    for why in dict.fromkeys(usage.problem for usage in missing):
-        names = listing([usage.node for usage in missing if usage.problem == why])
-        text = wrap(f"{names}  not measured: {why}", max(20, cells - 4), limit=1)[0]
+    for problem in dict.fromkeys(usage.problem for usage in missing):
+        names = listing([usage.node for usage in missing if usage.problem == problem])
+        text = wrap(f"{names}  not measured: {problem}", max(20, cells - 4), limit=1)[0]
         out.append(line((f"  {sym('unknown')} ", "muted"), (text, "muted")))
     return out
 
@@ -120,7 +124,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         id="disk",
         title="Disk",
         kind=Kind.NODE,
-        rows=lambda _, __: [one for one in uses() or () if not one.problem],
+        rows=lambda _, __: [usage for usage in uses() or () if not usage.problem],
         affected=lambda _, __, ___: (),
         columns=(
             name_column("name", "NODE", 12, lambda r, ctx: r.node),

@@ -164,8 +164,10 @@ class _EventRows:
         for event in sorted([*same[:12], row.event], key=lambda e: e.at):
             after = event.at - row.event.at
             when = "0" if abs(after) < 0.05 else f"{after:+.1f} s"
-            who = "" if event is row.event else f"  {event_object(event)}"
-            sheet.text((f"{when:<9}", "bold" if event is row.event else "muted"), event_action(event), who, hang=9)
+            object_name = "" if event is row.event else f"  {event_object(event)}"
+            sheet.text(
+                (f"{when:<9}", "bold" if event is row.event else "muted"), event_action(event), object_name, hang=9
+            )
 
 
 _SOURCES = {

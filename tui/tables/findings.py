@@ -128,8 +128,8 @@ def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
         return "Checking…", "Loading the services' tasks."
     if not snapshot.in_swarm or snapshot.is_manager:
         return None
-    why = "The rest of the swarm is visible from a manager only."
-    return "Nothing on this node needs attention.", why
+    reason = "The rest of the swarm is visible from a manager only."
+    return "Nothing on this node needs attention.", reason
 
 
 FINDINGS: TableSpec[FindingRow] = TableSpec(

@@ -57,7 +57,7 @@ def interest_of(
         elif cursor.kind is Kind.NETWORK:
             networks.add(cursor.id)
         elif cursor.kind is Kind.STACK and snapshot is not None:
-            services |= {one.id for one in snapshot.services.values() if one.stack == cursor.id}
+            services |= {service.id for service in snapshot.services.values() if service.stack == cursor.id}
     # Test for "cpu", because ``measures`` can also hold numbers that are not resource usage, such as address counts.
     load = "cpu" in spec.measures or location.view == "overview"
     tracked = frozenset(history_key(snapshot, key) for key in visible) if load and snapshot is not None else frozenset()
@@ -69,4 +69,4 @@ def services_without_tasks_read(snapshot: Snapshot) -> frozenset[str]:
     if Kind.TASK in snapshot.listed or not snapshot.is_manager:
         return frozenset()
     tasks_by_service = snapshot.tasks_of
-    return frozenset(one.id for one in snapshot.services.values() if one.id not in tasks_by_service)
+    return frozenset(service.id for service in snapshot.services.values() if service.id not in tasks_by_service)

@@ -283,7 +283,7 @@ class TableModel(Generic[R]):
 
         Pass ``""`` for the table's default order. Raises ``LookupError`` if the column is not sortable.
         """
-        if column and not any(one.id == column and one.sort for one in self.spec.columns):
+        if column and not any(candidate.id == column and candidate.sort for candidate in self.spec.columns):
             raise LookupError(f"{self.spec.id} cannot be sorted by {column}")
         self.sort, self.reverse = column, reverse
         self._rank = ranker(self.spec, column, reverse)

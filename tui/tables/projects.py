@@ -17,11 +17,11 @@ def _running(project: Project, ctx: RenderContext) -> Line:
 
 
 def _fault(project: Project, ctx: RenderContext) -> bool:
-    return any(severity(word) in ("err", "warn") for word in project_state_counts(project, ctx))
+    return any(severity(state) in ("err", "warn") for state in project_state_counts(project, ctx))
 
 
 def _worst(project: Project, ctx: RenderContext) -> tuple[int, str]:
-    return min((rank(word), word) for word in project_state_counts(project, ctx))
+    return min((rank(state), state) for state in project_state_counts(project, ctx))
 
 
 def _networks(project: Project) -> list[str]:
@@ -29,7 +29,7 @@ def _networks(project: Project) -> list[str]:
 
 
 def _created(project: Project) -> float | None:
-    return min((one.created for one in project.containers if one.created is not None), default=None)
+    return min((container.created for container in project.containers if container.created is not None), default=None)
 
 
 #: Uses the column IDs of the stacks table, so the same keys sort both.

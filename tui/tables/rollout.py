@@ -67,7 +67,7 @@ def _replica_rows(replica: Replica, run: Rollout, first_shown: dict[str, str]) -
             continue
         text = _error(task)
         error_key = fingerprint(text)
-        who = f"slot {replica.slot}" if replica.slot else "the node above"
+        replica_label = f"slot {replica.slot}" if replica.slot else "the node above"
         rows.append(
             AttemptRow(
                 task=task,
@@ -82,7 +82,7 @@ def _replica_rows(replica: Replica, run: Rollout, first_shown: dict[str, str]) -
             )
         )
         if text:
-            first_shown.setdefault(error_key, who)
+            first_shown.setdefault(error_key, replica_label)
     return rows
 
 
@@ -105,7 +105,11 @@ def _group_repeats(tries: Sequence[Task]) -> list[list[Task]]:
 def _replica_of(row: AttemptRow, run: Rollout) -> Replica:
     from backends.rollouts.rollout import Replica
 
-    matching = (one for one in run.replicas if one.slot == row.slot and (one.slot or one.node_id == row.node_id))
+    matching = (
+        replica
+        for replica in run.replicas
+        if replica.slot == row.slot and (replica.slot or replica.node_id == row.node_id)
+    )
     return next(matching, Replica(row.slot, row.node_id, row.step, row.task))
 
 
@@ -193,7 +197,7 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
         return attempts(run) if run is not None else ()
 
     def row(snapshot: Snapshot, location: Location, key: Key) -> AttemptRow | None:
-        return next((one for one in rows(snapshot, location) if one.key == key), None)
+        return next((attempt for attempt in rows(snapshot, location) if attempt.key == key), None)
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
         service_id = service_of(location)

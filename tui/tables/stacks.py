@@ -51,7 +51,7 @@ def _tasks(stack: Stack, ctx: RenderContext) -> Line:
 
 def _worst(stack: Stack, ctx: RenderContext) -> tuple[int, str]:
     counts = stack_state_counts(stack, ctx)
-    return min(((rank(word), word) for word in (("stopped",) if is_stopped(counts) else counts)), default=(9, ""))
+    return min(((rank(state), state) for state in (("stopped",) if is_stopped(counts) else counts)), default=(9, ""))
 
 
 def _revision_order(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
@@ -61,7 +61,7 @@ def _revision_order(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
 
 def _deployed_by(stack: Stack, ctx: RenderContext) -> str:
     labels = [key for s in stack_services(stack, ctx.snapshot) for key in s.labels]
-    return next((maker for label, maker in _DEPLOY_TOOLS if label in labels), "")
+    return next((tool for label, tool in _DEPLOY_TOOLS if label in labels), "")
 
 
 def _record(stack: Stack, ctx: RenderContext) -> Record:
@@ -126,7 +126,7 @@ STACKS: TableSpec[Stack] = TableSpec(
             ctx.snapshot.networks[i].name for i in r.networks if i in ctx.snapshot.networks
         ),
     },
-    fault=lambda r, ctx: any(severity(word) in ("err", "warn") for word in stack_state_counts(r, ctx)),
+    fault=lambda r, ctx: any(severity(state) in ("err", "warn") for state in stack_state_counts(r, ctx)),
     record=_record,
     cli_columns="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,

@@ -62,10 +62,10 @@ def _statuses(tasks: Sequence[Task]) -> _TaskStatuses:
     for task in tasks:
         slots.setdefault((task.slot, "" if task.slot else task.node_id), []).append(task)
     current: dict[str, list[Task]] = {}
-    for mates in slots.values():
-        present = _current_task(mates)
+    for slot_tasks in slots.values():
+        present = _current_task(slot_tasks)
         if present is not None:
-            current[present.id] = mates
+            current[present.id] = slot_tasks
     first_shown: dict[str, str] = {}
     statuses: _TaskStatuses = {}
 
@@ -86,10 +86,10 @@ def _statuses(tasks: Sequence[Task]) -> _TaskStatuses:
     return statuses
 
 
-def _current_task(mates: Sequence[Task]) -> Task | None:
+def _current_task(slot_tasks: Sequence[Task]) -> Task | None:
     """Returns a replica's current task, given all of its tasks; ``None`` if scaling down removed the replica."""
-    desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
-    newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
+    desired = [t for t in slot_tasks if t.desired_state not in ("shutdown", "remove")]
+    newest = max([t for t in desired if not t.is_over] or desired or slot_tasks, key=lambda t: t.created or 0.0)
     return newest if desired or newest.failed or newest.state == "complete" else None
 
 
@@ -201,8 +201,8 @@ def _name_sort(row: TaskRow, ctx: RenderContext) -> tuple[str, float]:
 
 
 def _retention_note(ctx: RenderContext) -> str:
-    keeps = ctx.snapshot.swarm.task_history if ctx.snapshot.swarm else 0
-    return f"the swarm keeps {keeps} per slot" if keeps else ""
+    limit = ctx.snapshot.swarm.task_history if ctx.snapshot.swarm else 0
+    return f"the swarm keeps {limit} per slot" if limit else ""
 
 
 def _group(row: TaskRow, ctx: RenderContext) -> str:

@@ -64,7 +64,7 @@ def _detail(row: ContainerRow, ctx: RenderContext, cells: int) -> Detail:
 
 def _cpu_history(row: ContainerRow, ctx: RenderContext) -> Line:
     """Draws a graph of a container's recent CPU usage. Full height is one core, or the peak if that is higher."""
-    past = [one.cpu for one in ctx.history(row.container.id[:ID_LENGTH])]
+    past = [sample.cpu for sample in ctx.history(row.container.id[:ID_LENGTH])]
     return histogram(past, _GRAPH, top=max(100.0, *past[-_GRAPH:], 0.0))[0]
 
 
@@ -106,8 +106,8 @@ def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]
     for id in sorted(monitored_nodes(snapshot), key=snapshot.node_name):
         node_load, name, link = snapshot.load.get(id, NodeLoad()), snapshot.node_name(id), snapshot.links.get(id)
         if not node_load.at and (link is None or link.state is LinkState.LIVE):
-            why = f"  no metrics: {node_load.problem.removeprefix(f'{name}: ')}" if node_load.problem else ""
-            unread.append(line((f"{sym('unknown')} {name}", "muted"), why or "  no metrics yet"))
+            reason = f"  no metrics: {node_load.problem.removeprefix(f'{name}: ')}" if node_load.problem else ""
+            unread.append(line((f"{sym('unknown')} {name}", "muted"), reason or "  no metrics yet"))
     read = [(snapshot.node_name(id), entry) for id, entry in snapshot.load.items() if entry.at]
     read.sort(
         key=lambda entry: (not _is_short_of_resources(entry[1]), entry[1].disk_free / (entry[1].disk or 1), entry[0])
@@ -123,7 +123,7 @@ def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]
 def _note(ctx: RenderContext, location: Location) -> str:
     """Returns the number of nodes that have reported metrics, as in ``on 2 of 3 nodes``."""
     nodes = ctx.snapshot.nodes
-    return f"on {sum(one.at > 0 for one in ctx.snapshot.load.values())} of {len(nodes)} nodes" if nodes else ""
+    return f"on {sum(load.at > 0 for load in ctx.snapshot.load.values())} of {len(nodes)} nodes" if nodes else ""
 
 
 def _is_short_of_resources(node: NodeLoad) -> bool:

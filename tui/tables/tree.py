@@ -74,7 +74,7 @@ def _state(row: TreeRow, ctx: RenderContext) -> Line | str:
     from tui.tables.registry import TABLES
 
     table = TABLES[f"{row.object_key.kind.value}s"]
-    column = next((one for one in table.columns if one.id == "state"), None)
+    column = next((candidate for candidate in table.columns if candidate.id == "state"), None)
     table_row = (
         table.row(ctx.snapshot, Location(table.id), row.object_key) if table.row is not None and column else None
     )

@@ -53,7 +53,7 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
     """
     snapshot = ctx.snapshot
     rows: list[tuple[int, str, tuple[Line, Line]]] = []
-    never: list[str] = []
+    never_connected: list[str] = []
     for node in snapshot.nodes.values():
         link = snapshot.links.get(node.id)
         if node.id == snapshot.node_id or (link is not None and link.state is LinkState.LIVE):
@@ -61,22 +61,22 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
         if not _concerns(node.id, location):
             continue
         if link is None:
-            never.append(node.name)
+            never_connected.append(node.name)
             continue
-        rank, why, key = missing_line(node, ctx, _object_count(node.id, snapshot, kind))
-        rows.append((rank, node.name, (why, key)))
+        rank, message, key = missing_line(node, ctx, _object_count(node.id, snapshot, kind))
+        rows.append((rank, node.name, (message, key)))
     rows.sort(key=lambda row: row[:2])
     limit = MAX_ROWS if cells >= _NARROW else _MAX_ROWS_NARROW
     shown = rows if len(rows) <= limit else rows[: limit - 1]
-    out = [_fitted(why, key, cells) for _, _, (why, key) in shown]
+    out = [_fitted(message, key, cells) for _, _, (message, key) in shown]
     if len(rows) > len(shown):
         text = f"  {plural(len(rows) - len(shown), 'more node')}"
         out.append(_fitted(((text, "muted"),), ctx.key_hint("2", "list nodes"), cells))
-    if never:
-        names = ", ".join(sorted(never)[:MAX_ROWS]) + (
-            f" and {len(never) - MAX_ROWS} more" if len(never) > MAX_ROWS else ""
+    if never_connected:
+        names = ", ".join(sorted(never_connected)[:MAX_ROWS]) + (
+            f" and {len(never_connected) - MAX_ROWS} more" if len(never_connected) > MAX_ROWS else ""
         )
-        any_up = any(node.state != "down" and node.name in never for node in snapshot.nodes.values())
+        any_up = any(node.state != "down" and node.name in never_connected for node in snapshot.nodes.values())
         state = "not connected" + (" yet" if ctx.ssh_enabled else ", SSH is off" if any_up else "")
         state = "not recorded" if ctx.replay else state
         out.append(cut_line((("? ", "muted"), (f"{state}: {names}", "muted")), cells))
@@ -104,13 +104,13 @@ def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> str:
     if kind is Kind.CONTAINER:
         count = len(relations(snapshot).containers_on(node_id))
     else:
-        count = sum(one.node_id == node_id for one in all_of(snapshot, kind).values() if kind is not Kind.NETWORK)
+        count = sum(item.node_id == node_id for item in all_of(snapshot, kind).values() if kind is not Kind.NETWORK)
     return plural(count, kind.value) if count else ""
 
 
-def _fitted(why: Line, key: Line, cells: int) -> Line:
-    """Joins a message (``why``) and a key hint into one line, truncating the message to fit ``cells``."""
+def _fitted(message: Line, key: Line, cells: int) -> Line:
+    """Joins a message and a key hint into one line, truncating the message to fit ``cells``."""
     room = cells - line_width(key) - (3 if key else 0)
     if room < 20 or not key:
-        return cut_line(why, cells)
-    return (*fit(cut_line(why, room), room), ("   ", ""), *key)
+        return cut_line(message, cells)
+    return (*fit(cut_line(message, room), room), ("   ", ""), *key)

@@ -97,23 +97,25 @@ def place_columns(
     def needed() -> int:
         return sum(size(column) for column in shown) + GAP * (len(shown) - 1)
 
-    victims = [column for column in reversed(spec.columns) if column.wide and not column.keep]
-    victims += sorted(
+    droppable = [column for column in reversed(spec.columns) if column.wide and not column.keep]
+    droppable += sorted(
         (column for column in spec.columns if not column.wide and not column.keep), key=lambda column: column.drop_order
     )
     if group:
-        victims.sort(key=lambda column: (column.group == group, column.id == first))
-    for victim in victims:
+        droppable.sort(key=lambda column: (column.group == group, column.id == first))
+    for candidate in droppable:
         if needed() <= room:
             break
-        if victim in shown:
-            shown.remove(victim)
+        if candidate in shown:
+            shown.remove(candidate)
     while True:
         declared = [size(column) for column in shown]
         sizes = _stretch(shown, list(declared), room - needed())
         if content is None or _widen_names(shown, sizes, declared, room, content):
             break
-        sparse = [one for one in victims if one in shown and one.id in content.widths.keys() - content.filled]
+        sparse = [
+            column for column in droppable if column in shown and column.id in content.widths.keys() - content.filled
+        ]
         if not sparse or wide:
             break
         shown.remove(sparse[0])
@@ -131,7 +133,7 @@ def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> li
     ``sizes`` holds the current column widths and is updated in place. If ``spare`` is negative, the columns shrink.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
-    soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
+    flexible = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
     if spare > 0 and rest:
         sizes[rest[0]] += spare
         return sizes
@@ -140,13 +142,13 @@ def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> li
         sizes[rest[0]] -= reclaimed
         spare += reclaimed
     first = list(sizes)
-    while spare and soft:
-        for index in tuple(soft):
+    while spare and flexible:
+        for index in tuple(flexible):
             step = 1 if spare > 0 else -1
             if spare == 0:
                 break
             if sizes[index] + step > first[index] * 2 or sizes[index] + step < min(MIN_WIDTH, first[index]):
-                soft.remove(index)
+                flexible.remove(index)
                 continue
             sizes[index] += step
             spare -= step
@@ -164,7 +166,9 @@ def _widen_names(
     widths = [content.widths.get(column.id, size) for column, size in zip(columns, sizes, strict=True)]
     # First take space that a column's text has never used. Take it from columns such as STATE last, because their text
     # changes often.
-    unused = [(at, max(widths[at], len(one.title), 1)) for at, one in enumerate(columns) if one.id in content.widths]
+    unused = [
+        (at, max(widths[at], len(column.title), 1)) for at, column in enumerate(columns) if column.id in content.widths
+    ]
     unused.sort(key=lambda donor: columns[donor[0]].keep and columns[donor[0]].width > 0)
     stretched = [
         (at, declared[at] if shown.width else max(declared[at], shown.narrow or 0, _SPARSE_WIDTH))

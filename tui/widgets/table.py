@@ -392,7 +392,7 @@ class ResourceTable(Scrolled, can_focus=True):
         """
         key = self._table.row_at(event.y)
         if event.y == 0 and self._table.model.order:
-            slot = next((one for one in self.column_layout if one.x <= event.x < one.x + one.width + 1), None)
+            slot = next((slot for slot in self.column_layout if slot.x <= event.x < slot.x + slot.width + 1), None)
             if slot is not None and slot.column.sort is not None:
                 self.sort_by(slot.column.id)
         elif key is not None and not self._on_bar(event.x):

@@ -199,8 +199,8 @@ class TableLayout:
         name = plain(block.cells[at]).strip() if block is not None and at < len(block.cells) else ""
         if name or not self.lost:
             # If the row is still in the model, it was only filtered out.
-            fate = "no longer matches" if lost[0] in self.model.rows else "no longer exists"
-            self.lost = f"{name or 'the row'} {fate}"
+            reason = "no longer matches" if lost[0] in self.model.rows else "no longer exists"
+            self.lost = f"{name or 'the row'} {reason}"
         return ((("▌", "muted"), (" ", ""), (self.lost, "muted")),) if self.model.order else ()
 
     def _height_changed(self, delta: Delta) -> bool:
@@ -390,7 +390,7 @@ class TableLayout:
 
     def _upwards(self) -> bool:
         model = self.model
-        column = next((one for one in self.spec.columns if one.id == model.sort), None)
+        column = next((candidate for candidate in self.spec.columns if candidate.id == model.sort), None)
         return column is not None and (column.descending == model.reverse)
 
     def _rows(self, view: TableLook, clock: float) -> list[Painted]:

@@ -74,8 +74,8 @@ def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) ->
             where = (f"  on {node}" if node else "", "muted")
             sheet.fact(label, bullet("check"), connections.containers.get(id, ""), where)
     if packet.arrived in ("lost", "missed"):
-        why = "not seen within 2 s" if packet.arrived == "lost" else "the capture fell behind on that node"
-        sheet.fact("arriving", _delivery(packet), f", {why}")
+        reason = "not seen within 2 s" if packet.arrived == "lost" else "the capture fell behind on that node"
+        sheet.fact("arriving", _delivery(packet), f", {reason}")
     rows = _bytes(packet.data, 12 if cells < 70 else 16)
     if rows:
         sheet.head(f"First {len(packet.data)} bytes" if len(packet.data) < head.size else "Bytes")
@@ -92,7 +92,7 @@ def _bytes(data: bytes, width: int) -> list[Line]:
         line(
             (f"{at:02x} ", "faint"),
             f"{data[at : at + width].hex(' '):<{3 * width}}",
-            ("".join(chr(one) if 32 <= one < 127 else "·" for one in data[at : at + width]), "muted"),
+            ("".join(chr(byte) if 32 <= byte < 127 else "·" for byte in data[at : at + width]), "muted"),
         )
         for at in range(0, len(data), width)
     ]

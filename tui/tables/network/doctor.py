@@ -138,8 +138,8 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         sheet.text(row.text)
     elif row.label == "partial":
         sheet.text(result.report.manager_problem)
-        for name, why in result.unprobed.items():
-            sheet.fact(name, why)
+        for name, reason in result.unprobed.items():
+            sheet.fact(name, reason)
     else:
         for run in result.runs:
             sheet.fact(clock(run.at, ctx.now), plural(len(run.findings), "finding"))
@@ -180,8 +180,8 @@ def matrix(report: DoctorReport, cells: int) -> list[Line]:
 def summary(result: DoctorResult, cells: int) -> list[Line]:
     """Renders the swarm network checks that passed, and a matrix of which nodes can reach each other."""
     room = max(24, cells // 3)
-    good = [line(bullet("check"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
-    rows = [line(*good[at : at + 3]) for at in range(0, len(good), 3)]
+    passed = [line(bullet("check"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
+    rows = [line(*passed[at : at + 3]) for at in range(0, len(passed), 3)]
     return [*rows, (), *matrix(result.report, cells)] if result.report.port_checks else rows
 
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 def _name(row: NameComparison, _: RenderContext) -> Line:
     from tui.details.names import state_symbol
 
-    aliases = " ".join(one for one in row.entry.aliases if one != row.answers[0].name) if row.answers else ""
+    aliases = " ".join(alias for alias in row.entry.aliases if alias != row.answers[0].name) if row.answers else ""
     shown = row.answers[0].name if row.answers else row.entry.name
     return (state_symbol(row.state), (f" {shown}", ""), (f"  {aliases}" if aliases else "", "muted"))
 
@@ -83,7 +83,9 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
         ),
         order=("name",),
         group=_group,
-        haystack=lambda r, ctx: "\n".join((*r.entry.query_names, *(a for one in r.answers for a in one.addresses))),
+        haystack=lambda r, ctx: "\n".join(
+            (*r.entry.query_names, *(a for answer in r.answers for a in answer.addresses))
+        ),
         fault=lambda r, ctx: r.fault is not None,
         detail=detail,
         empty=("Not on any network with DNS.", "Only user-defined overlay and bridge networks have DNS."),

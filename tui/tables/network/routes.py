@@ -87,7 +87,7 @@ def _state(route: ProxyRoute) -> tuple[str, str]:
 
 
 def _url(snapshot: Snapshot, route: ProxyRoute, host: str, path: str) -> str:
-    published = {one.target: one.port for one in relations(snapshot).ports_of(route.proxy.workload.key)}
+    published = {mapping.target: mapping.port for mapping in relations(snapshot).ports_of(route.proxy.workload.key)}
 
     def preference(binding: tuple[int, bool]) -> tuple[bool, ...]:
         # Prefer TLS if the port is known. If it is unknown (0), prefer plain HTTP, since TLS may not be set up.
@@ -141,7 +141,7 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("rule", rule)
     sheet.fact("middleware", listing(route.middlewares, 12) if route.middlewares else "")
     sheet.fact("target", target)
-    sheet.fact("network", " or ".join(one.name for one in route.networks))
+    sheet.fact("network", " or ".join(network.name for network in route.networks))
     for problem in route.problems:
         sheet.section("Problem", problem.fault.message, *map(muted, problem.fault.evidence))
         sheet.quote("Fix", problem.fault.fix, "accent")

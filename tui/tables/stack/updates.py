@@ -52,18 +52,18 @@ def _digest(service: Service) -> str:
 
 
 def updates_table(results: Results) -> TableSpec[Service]:
-    def word(service: Service, _: RenderContext) -> str:
+    def status(service: Service, _: RenderContext) -> str:
         return verdict(service, results(service))
 
     def cell(service: Service, ctx: RenderContext) -> Line:
-        text, result = word(service, ctx), results(service)
+        text, result = status(service, ctx), results(service)
         reason = result.problem if result and _digest(service) else "has no digest"
         return state(_VERDICTS[text][0], f"{text}: {reason}" if text == "unknown" else text)
 
     def detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
         sheet = Sheet(ctx, cells)
         sheet.fact("registry", cell(service, ctx))
-        sheet.fact("", (_VERDICTS[word(service, ctx)][1], "muted"))
+        sheet.fact("", (_VERDICTS[status(service, ctx)][1], "muted"))
         sheet.fact("image", short_image(service.image))
         sheet.fact(
             "digest", _digest(service).removeprefix("sha256:") or "none; an update pins the tag's current digest"
@@ -72,7 +72,7 @@ def updates_table(results: Results) -> TableSpec[Service]:
         return sheet.detail(service.name, compact, command_line("dnet-tui update-images", service.stack, service.name))
 
     def note(ctx: RenderContext, location: Location) -> str:
-        newer = sum(word(service, ctx) == NEWER for service in services_of(ctx.snapshot, location))
+        newer = sum(status(service, ctx) == NEWER for service in services_of(ctx.snapshot, location))
         return f"services, {newer} with a newer digest" if newer else ""
 
     return TableSpec(
@@ -87,12 +87,12 @@ def updates_table(results: Results) -> TableSpec[Service]:
             image_column(32, lambda r: r.image, keep=True, narrow=28),
             text_column("digest", "DIGEST", 12, lambda r, ctx: _digest(r)[7:19], "muted", drop_order=1),
             Column(
-                "registry", "REGISTRY", 0, cell, lambda r, ctx: [*_VERDICTS].index(word(r, ctx)), keep=True, narrow=24
+                "registry", "REGISTRY", 0, cell, lambda r, ctx: [*_VERDICTS].index(status(r, ctx)), keep=True, narrow=24
             ),
         ),
         order=("name",),
-        filters={"name": lambda r, ctx: r.name, "image": lambda r, ctx: r.image, "registry": word},
-        fault=lambda r, ctx: word(r, ctx) in (NEWER, "unknown"),
+        filters={"name": lambda r, ctx: r.name, "image": lambda r, ctx: r.image, "registry": status},
+        fault=lambda r, ctx: status(r, ctx) in (NEWER, "unknown"),
         detail=detail,
         note=note,
         empty=("This stack has no services.", ""),
