@@ -25,7 +25,7 @@ from tui.forms.spec import Values
 from tui.forms.values import cleaned
 
 DraftKey = tuple[str, str, tuple[Key, ...]]
-"""Identifies a draft: the docker context, the form ID, and the keys of the edited object."""
+"""Identifies a form's saved input: (docker context, form ID, keys of the Docker objects the form was opened for)."""
 _FORMAT = 1
 #: Days after which an unused draft is deleted.
 _DAYS = 30
@@ -36,13 +36,13 @@ class StoredDraft:
     """The unsubmitted input of a form, as saved on disk."""
 
     when: float
-    """When the draft was saved, in seconds since the epoch."""
+    """When the form's input was saved, in seconds since the epoch."""
     changed: Values
     """Values of the fields that were filled in or changed, with ``***`` in place of secrets."""
     as_before: Values
-    """The entries of ``changed`` that contain ``***`` but that the user did not edit.
+    """The values in ``changed`` that are masked with ``***`` but that the user did not edit, such as ``PASSWORD=***``.
 
-    When the draft is loaded, their secrets are restored from the object being edited.
+    When the draft is loaded, their real values are copied from the Docker object being edited.
     """
 
     @property
@@ -55,7 +55,7 @@ class StoredDraft:
         )
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
-        """Returns the field values that restore this draft in ``form``."""
+        """Returns the values to put into the fields of ``form`` in order to restore this saved input."""
         fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
         for name, texts in self.changed.items():
             field = fields.get(name)
@@ -80,7 +80,7 @@ def draft_of(form: Form, when: float) -> StoredDraft:
         flag = field.flag if field is not None else None
         changed[name] = tuple(without_secret(text, flag, entrypoint) for text in texts)
         pairs = zip(changed[name], texts, strict=True)
-        # Two values that differ only in their secrets are indistinguishable.
+        # If two values look the same once masked, their secrets could not be restored, so both are left out.
         same = [one for one, text in pairs if one != text and text in before and changed[name].count(one) == 1]
         if same:
             as_before[name] = tuple(same)
@@ -127,7 +127,7 @@ class Drafts:
         return None
 
     def drop(self, key: DraftKey) -> None:
-        """Deletes one form's saved, unsubmitted input. Also deletes the expired input of all other forms."""
+        """Deletes the draft (saved form input) stored under ``key``, and any other draft older than ``_DAYS`` days."""
         path = self._path(key)
         if path is None:
             return

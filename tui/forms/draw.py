@@ -23,14 +23,15 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import sym
 
-#: Two assignments in one value (``A=1,B=2``, ``A=1 B=2``); long forms (``type=bind,…``) start in lower case.
+#: Matches two variables mistakenly typed as one value (``A=1,B=2`` or ``A=1 B=2``). Only upper-case names match, so
+#: that Docker's long syntax (``type=bind,src=…``) does not.
 _TWO_IN_ONE = re.compile(r"[A-Z_][A-Z0-9_]*=[^, ]*[, ][A-Z_][A-Z0-9_]*=").match
 
 #: Maximum number of visible suggestions.
 MAX_SUGGESTIONS = 6
-#: Cells that an overlong value keeps in an error message.
+#: Width in terminal cells to which a long value is truncated when an error message quotes it.
 _QUOTED_VALUE = 16
-#: Dots for a hidden value of any length.
+#: Number of dots shown in place of a secret value, whatever its length.
 _DOTS = 12
 #: Visible lines of a multi-line field, normally and on a tall screen.
 _LINES, _ROOMY_LINES = 8, 18
@@ -57,7 +58,7 @@ class RenderedFields:
     lines: tuple[Line, ...]
     positions: tuple[FieldPosition, ...]
     focus_range: tuple[int, int]
-    """First and last row of the field with the cursor."""
+    """Indices in ``lines`` of the first and last line of the focused field."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,9 +82,9 @@ def _size(form: Form, cells: int) -> _Size:
 
 
 def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> RenderedFields:
-    """Renders the fields of the form's current page.
+    """Renders the fields on the form's current page, ``cells`` terminal columns wide.
 
-    ``roomy`` adds a blank line below each field. Unless the form is ``focused``, no field has the cursor.
+    ``roomy`` adds a blank line below each field. If ``focused`` is false, no field is drawn with a cursor.
     """
     size = _size(form, cells)
     rows: list[Line] = [BLANK] if roomy else []
@@ -147,7 +148,10 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
 
 
 def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) -> Diagnostic | None:
-    """Returns the validation error for row ``number`` of a multi-value field that shows one value per row."""
+    """Returns the validation error, if any, to show below one row of a list field such as ``--env``.
+
+    ``texts`` holds the text of all the field's rows, and ``number`` is the index of the row to check.
+    """
     if field.input_type is not InputType.LIST or not form.by_rows or not texts[number]:
         return None
     before = sum(len(field.syntax.split(text)) for text in texts[:number])
@@ -244,7 +248,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         findings = []  # a partly typed name is not an error yet
     rows: list[Line] = []
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
-    max_rows = 3 if active or form.spec.command is None else 1  # a docker command can have errors in dozens of fields
+    max_rows = 3 if active or form.spec.command is None else 1  # a pasted command can cause dozens of errors
     for number, finding in enumerate(findings[:3]):
         accept_hint = (key, f" use {offer.label}") if offer is not None and number == 0 else None
         rows += _finding_rows(finding, form.values.get(field.name, ()), size, max_rows, accept_hint)
@@ -393,7 +397,11 @@ def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
 
 
 def button_row(form: Form, mark: str, cells: int, state: Line = (), *, focused: bool = True) -> Line:
-    """Draws the submit button with ``state``: by default a summary of its effect, or the reason why it is disabled."""
+    """Draws the form's submit button, followed by a status text.
+
+    The status is ``state`` if given. Otherwise it says what submitting will do, or why the button is disabled. If
+    ``mark`` is ``"production"``, a PRODUCTION badge precedes the button.
+    """
     focused = focused and form.field is None and form.search is None
     invalid = form.validation.request is None if form.spec.command is not None else bool(form.validation.errors)
     blocked = invalid or (form.spec.edits and not form.touched) or form.sending

@@ -39,12 +39,12 @@ _PREFIXES = {
 _ACRONYMS = {"cpu": "CPU", "dns": "DNS", "ip": "IP", "ip6": "IPv6", "ipam": "IPAM", "ipv4": "IPv4", "ipv6": "IPv6"}
 _ACRONYMS |= {"tty": "TTY", "oom": "OOM", "ca": "CA", "pids": "PIDs", "cmd": "command", "addr": "address"}
 _ACRONYMS |= {"opt": "option", "pref": "preference", "cert": "certificate"}
-#: How a new list value can start, by flag type: a variable may be a bare upper-case name (taken from the local
-#: environment), a label any bare word.
+#: By flag type, the patterns that text after ", " must match to count as a new list value. Besides ``KEY=VALUE``, a
+#: variable may be a bare upper-case name (its value comes from the local environment), and a label any bare word.
 _NAMED = re.compile(r"[^\s=]+=.*|[A-Z_][A-Z0-9_]*", re.DOTALL)
 _LABELLED = re.compile(r"[^\s=]+=.*|[\w./-]+", re.DOTALL)
 _VALUE_PATTERNS = {id(ENV): _NAMED, id(LABEL): _LABELLED, id(NODE_LABEL): _LABELLED}
-#: Types whose short form holds no comma.
+#: Flag types whose short syntax (such as ``8080:80``) never contains a comma, so a bare comma can separate values.
 _COMMA_SEPARATED = frozenset({"port", "network", "secret", "config"})
 
 
@@ -62,12 +62,16 @@ class ListSyntax:
     """Converts between the values of a multi-value form field and the comma-separated text that the user edits."""
 
     starts_value: Callable[[str], bool] = lambda _: True
-    """Decides whether the text after ``NAME=VALUE, `` is a new value or still belongs to ``VALUE``."""
+    """Given the text after a ``", "``, returns whether that text is a new value.
+
+    For example, in ``A=1, B=2`` the ``B=2`` is a new variable, but in ``A=hello, world`` the ``world`` is part of
+    ``A``.
+    """
     commas: bool = False
     """Whether a comma without a space also separates values. Does not apply to text that contains ``KEY=``."""
 
     def join(self, values: Iterable[str]) -> str:
-        """Joins values so that ``split`` returns them unchanged."""
+        """Joins ``values`` into comma-separated text, quoting any value that ``split`` would otherwise misread."""
         return SEPARATOR.join(self._quoted(value, first=number == 0) for number, value in enumerate(values))
 
     def split(self, text: str) -> tuple[str, ...]:
@@ -137,7 +141,7 @@ def _closing_quote(text: str, start: int) -> int:
 
 
 class InputType(Enum):
-    """Input type of a field."""
+    """The kind of input that a form field takes, such as free text, an on/off switch or a list of values."""
 
     TEXT = "text"
     SWITCH = "switch"
@@ -145,7 +149,7 @@ class InputType(Enum):
     CHOICE = "choice"
     """One of a fixed set of options, selected with ``←`` and ``→``."""
     LIST = "list"
-    """Several values."""
+    """A list of values, for a repeatable flag such as ``--env``."""
     LINES = "lines"
     """Multi-line text."""
     WORDS = "words"
@@ -238,7 +242,7 @@ def _label_from_name(name: str) -> str:
 def arguments(spec: FormSpec) -> tuple[Field, ...]:
     """Returns the form fields for the docker subcommand's positional arguments, in order.
 
-    A variadic tail such as ``[COMMAND] [ARG...]`` is one field.
+    Trailing arguments of any number, such as ``[COMMAND] [ARG...]``, share one field.
     """
     verb = spec.command
     if verb is None:

@@ -32,7 +32,8 @@ def _show_help(form: Form, on: bool) -> None:
     form.shows_help = on
 
 
-#: Handlers for the actions in ``tui.actions.keys.form_keys`` by ID, except those of the page.
+#: Maps the ID of an action in ``tui.actions.keys.form_keys`` to its handler. Actions such as submitting the form are
+#: handled by ``tui.screens.form.page`` instead.
 HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
     {
         "form.next": lambda form: form.move(1),

@@ -27,7 +27,7 @@ def has_form(text: str) -> bool:
 
 
 def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
-    """Finds the form for a typed docker command, and returns the ``Location`` that opens it prefilled.
+    """Returns the navigation target (``Location``) that opens a form prefilled from the docker command ``text``.
 
     Returns an error message instead if, for example, the command has no form.
     """
@@ -46,7 +46,7 @@ def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
     pasted = pasted_line(line, CommandEnvironment(api_version=engine.api_version if engine is not None else ""))
     spec = form(name)
     if spec.key_of is None:
-        # A bare verb prefills nothing; the form reports errors in a longer line.
+        # A subcommand without arguments opens an empty form. Otherwise the form parses the line and shows any errors.
         return form_location(name, None, "" if line.endswith((" ".join(words), spec.verb.short_name)) else line)
     if pasted is None or pasted.request is None:
         return "The form needs the name of the object: type it first."

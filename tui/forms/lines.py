@@ -20,7 +20,7 @@ def caution(text: str) -> Line:
 
 
 def alert(text: str) -> Line:
-    """Like ``caution``, but the text has the warning colour too."""
+    """Returns ``text`` with a warning sign (``▲``) in front. Both the sign and the text have the warning colour."""
     return ((f"{sym('look')} {text}", "warn"),)
 
 
@@ -35,7 +35,11 @@ def quiet(text: str) -> Line:
 
 
 def free_hint(name: str, if_empty: str = "", if_valid: str = "free") -> FieldHint:
-    """Returns the hint for a field that is checked against others: ``✓ free`` if it is valid, or ``if_empty``."""
+    """Returns a function that builds the hint beside the form field ``name``, whose value must not be in use already.
+
+    The hint is ``if_valid`` with a check mark (``✓ free``) if the value is valid, or ``if_empty`` if the field is
+    empty.
+    """
 
     def hint(view: FormView) -> Line | None:
         if if_empty and not view.list(name):
@@ -51,7 +55,7 @@ def and_more(total: int, shown: int) -> list[Line]:
 
 
 def restarts(tasks: int, how: str) -> Line:
-    """Returns the effect shown beside the submit button, such as ``▲ 3 tasks restart, one at a time``."""
+    """Returns the warning beside a form's submit button, such as ``▲ 3 tasks restart, one at a time``."""
     return line(alert(f"{plural(tasks, 'task')} restart{'s' if tasks == 1 else ''}"), quiet(how and f", {how}"))
 
 

@@ -30,14 +30,15 @@ class Side(Enum):
     THEIRS = "theirs"
     YOURS = "yours"
     BOTH = "both"
-    """Resolves a conflict by keeping both values; the user's is moved, for example to the next free port."""
+    """Keeps both of two conflicting port mappings, by moving the user's mapping to the next free port."""
 
 
 @dataclass(frozen=True, slots=True)
 class MergeRow:
-    """One setting in a three-way merge, for when someone else changes the object that the user is editing.
+    """One setting in a three-way merge, needed when someone else changes the object that the user is editing.
 
-    ``base``, ``theirs`` and ``yours`` are its three values; empty means not set.
+    ``base`` is the value when the form opened, ``theirs`` the other person's value, and ``yours`` the user's value. An
+    empty tuple means that the setting is not set.
     """
 
     field: str
@@ -47,9 +48,9 @@ class MergeRow:
     theirs: tuple[str, ...]
     yours: tuple[str, ...]
     renamed: str = ""
-    """The user's port mapping, moved to a free port. Used to resolve a conflict by keeping both mappings.
+    """The user's port mapping with the next free port, such as ``8081:80`` for ``8080:80``.
 
-    Empty if that is not possible.
+    Used if both sides published the same port and the user keeps both. Empty for other settings, or if no port is free.
     """
 
     @property
@@ -59,7 +60,9 @@ class MergeRow:
 
     @property
     def default(self) -> Side | None:
-        """The version to preselect: the one that was changed. ``None`` if the two versions conflict."""
+        """Whose value to keep by default: that of the person who changed the setting. ``None`` if their changes
+        conflict.
+        """
         if self.conflict:
             return None
         return Side.YOURS if self.base == self.theirs else Side.THEIRS
@@ -71,9 +74,9 @@ class EditMerge:
 
     form: Form
     now: Original
-    """The object's current state."""
+    """The edited Docker object as it is now, including the other person's change."""
     rows: tuple[MergeRow, ...]
-    """All differing values, conflicts first."""
+    """One row for each setting that the user or the other person changed, conflicts first."""
 
     def values(self, choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
         """Returns the form's values after merging the user's edits with someone else's change to the same object.
@@ -108,9 +111,10 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
 
 
 def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]) -> tuple[MergeRow, ...]:
-    """Returns a three-way diff for a form whose object someone else changed while the user was editing it.
+    """Compares three versions of a form's values, and returns one row per changed setting, conflicts first.
 
-    There is one row per differing setting, conflicts first.
+    ``base`` holds the values when the form opened, ``theirs`` those that someone else saved in the meantime, and
+    ``yours`` the user's edits. The fields named in ``lists`` are compared item by item.
     """
     rows: list[MergeRow] = []
     published = {int(port.get("PublishedPort") or 0) for text in theirs.get("publish", ()) for port in ports_in(text)}
@@ -172,7 +176,7 @@ def _port_key(text: str) -> str:
     return f"{number}/{port.get('Protocol', 'tcp')}"
 
 
-#: Key functions for list values by field, including ports and lists that an update replaces entirely.
+#: Maps a list field to the function that returns the identifying part of an item, such as a variable's name.
 _KEYS: Mapping[str, Callable[[str], str]] = {**KEYS, "log-opt": before_equals, "publish": _port_key}
 
 

@@ -33,7 +33,7 @@ _KEYS = ModeKeys(FORM_KEYS)
 MAX_FIELD_LENGTH = 131_072
 #: Largest file that is read while its path is typed, in bytes.
 _LARGEST_FILE = 1 << 20
-#: Sources whose values must exist: the first match is preselected, so ``tab`` accepts it.
+#: Kinds of values that must already exist, such as networks. Their first suggestion is preselected, so Tab accepts it.
 _CLOSED = frozenset(
     {
         Source.NETWORK,
@@ -59,7 +59,7 @@ class Suggestions:
 
     items: tuple[Candidate, ...]
     replaces: ListItem
-    """The part of the text that the chosen candidate replaces."""
+    """The part of the field's text that is replaced when the user accepts a suggestion."""
     at: int = -1
     """Index of the selected suggestion, or -1 if none is selected, in which case Tab moves to the next field."""
 
@@ -90,7 +90,7 @@ class Form:
         self.spec, self.ctx, self.environment = spec, ctx, environment
         self._completion = completion
         self.keys = _KEYS
-        """The current key bindings, for texts that mention them."""
+        """The current key bindings, used to name the right keys in hints."""
         self.fetched = FormData()
         self.ready = spec.fetch_data is None
         """True once ``spec.fetch_data`` has loaded the form's data, or if there is nothing to load."""
@@ -98,25 +98,30 @@ class Form:
         self.object_name = ""
         """Name of the object being edited, remembered because it may be removed while the form is open."""
         self.draft_since = 0.0
-        """When the form was saved as a draft; 0 for a new form."""
+        """When the form's unsubmitted input was saved as a draft; 0 if the form does not come from a draft."""
         self.rebased = 0
-        """How often the edit was automatically reapplied to a newer version of the object, after concurrent changes."""
+        """How many times the user's edits were automatically merged with someone else's change to the same object."""
         self.page = self.at = self.row = 0
-        """Indices of the current group, field and list value. The index after the last field selects the button."""
+        """The cursor position: index of the page, of the field on that page, and of the row in a list field.
+
+        If ``at`` is one past the last field, the cursor is on the submit button.
+        """
         self.edit = LineEdit()
         self._span = 0
-        """Number of list values that the text of the current row splits into; 0 until the user types in that row."""
+        """How many comma-separated values the user has typed in the focused row of a list field; 0 before typing."""
         self.suggestions: Suggestions | None = None
         self._suggest: bool | None = None
-        """When to suggest: ``True`` always, ``False`` only once text is typed, ``None`` never."""
+        """When to show suggestions: ``True`` even for an empty field, ``False`` only after typing, ``None`` never."""
         self.to_create: Candidate | None = None
-        """The "create …" suggestion that the user accepted, if any. Tells the screen to open the form for that object.
+        """Set when the user accepts a suggestion such as ``+ create “backend”`` for a network that does not exist.
+
+        The screen then opens the form that creates that network.
         """
         self.only_changed = False
         self.shows_help = False
         """True while the field's help is shown below it."""
         self.search: LineEdit | None = None
-        """The field search input, while it is open."""
+        """The text box for finding a field by name; ``None`` while that search is closed."""
         self.search_at = 0
         self.refused: Diagnostic | None = None
         """The error with which the engine rejected the last submit. Cleared when the affected field changes."""
@@ -124,7 +129,7 @@ class Form:
         self._raw: dict[str, tuple[str, ...]] = dict(self._defaults)
         self._undo: list[dict[str, tuple[str, ...]]] = []
         self._validation: tuple[object, Validation] | None = None
-        if spec.first and not self.ready:  # route typing to that field even while the form loads
+        if spec.first and not self.ready:  # focus that field now, so that the user can type while data loads
             self.go(spec.first)
         self._enter()
 
@@ -161,7 +166,7 @@ class Form:
 
     @property
     def values_before_fill(self) -> Values:
-        """What the user had entered before the form was last filled in automatically or reset."""
+        """The values that the user had entered before they were last overwritten, for example by a pasted command."""
         return cleaned(self._undo[-1]) if self._undo and self._undo[-1] != self._defaults else {}
 
     def fill(self, values: Mapping[str, Sequence[str]], *, undo: bool = True) -> None:
@@ -193,9 +198,10 @@ class Form:
             self.go(self.spec.first)
 
     def rebase(self, original: Original, values: Values) -> None:
-        """Switches the form to ``original``, a newer version of the object being edited.
+        """Updates an edit form after someone else has changed the Docker object being edited.
 
-        The fields are set to ``values``. From now on, the user's changes are computed relative to ``original``.
+        ``original`` is the object's new state, and the fields are set to ``values``. From now on, the user's changes
+        are computed relative to ``original``.
         """
         self.fill(values)
         self.fetched = replace(self.fetched, original=original)
@@ -272,7 +278,7 @@ class Form:
     def groups(self) -> tuple[FieldGroup, ...]:
         """The form's sections, each shown as one page of fields.
 
-        While only changed fields are shown, there is a single section that has all of them.
+        If ``only_changed`` is set, there is a single section, which contains the changed fields.
         """
         if self.only_changed:
             fields = tuple(field for field in all_fields(self.spec).values() if self.changed(field.name))
@@ -546,7 +552,10 @@ class Form:
         return field.spec.offer(self.view) if field is not None else None
 
     def accept_offer(self) -> bool:
-        """Fills the focused field with a suggestion, such as a free port. Returns whether anything happened."""
+        """Handles Ctrl+O: fills the focused field with its suggested value, such as a free port.
+
+        If the field has no such value, opens its list of completions. Returns ``False`` if there is nothing to suggest.
+        """
         if self.suggestions is not None:
             if self.suggestions.chosen is None:
                 self.select(1)
@@ -561,7 +570,7 @@ class Form:
     # Choices
 
     def choices(self, field: Field) -> tuple[Candidate, ...]:
-        """Returns the options of a choice field. The option with empty text is the default."""
+        """Returns the options that the user can select in ``field``. The option with empty text is the default."""
         if field.spec.choices is not None:
             return tuple(field.spec.choices(self.view))
         flag = field.flag
@@ -597,7 +606,10 @@ class Form:
 
     @property
     def matches(self) -> tuple[Field, ...]:
-        """Fields whose label, flag or help contains all search words; prefix matches on the name come first."""
+        """The results of the "Find a field" search: the fields whose label, flag or help contains every typed word.
+
+        Fields whose label or flag starts with the search text come first.
+        """
         text = " ".join(self.search.text.lower().split()) if self.search is not None else ""
         fields = [
             field

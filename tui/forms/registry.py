@@ -9,7 +9,7 @@ from backends.model import Key
 from tui.forms.spec import FormSpec
 from tui.locations import Location
 
-#: Form id to ``module:name`` of its spec.
+#: Maps a form ID to where its ``FormSpec`` is defined, as ``module:name``.
 FORMS: dict[str, str] = {
     "network-create": "tui.forms.network.create:SPEC",
     "network-shared": "tui.forms.network.shared:SPEC",
@@ -67,17 +67,18 @@ def sent_as(spec: FormSpec) -> str:
 
 
 def form_location(form_id: str, key: Key | None = None, line: str = "") -> Location:
-    """Returns the ``Location`` to navigate to in order to open the form ``form_id``.
+    """Returns the navigation target (``Location``) that opens the form ``form_id``.
 
-    ``key`` is the object that the form is about. ``line`` is a docker command that prefills the form.
+    ``key`` identifies the Docker object to open the form for, such as the service to edit. ``line`` is a docker command
+    that prefills the form.
     """
     return Location("form", (key,) if key is not None else (), argument=f"{form_id} {line}".strip())
 
 
 def split_argument(location: Location) -> tuple[str, str]:
-    """Returns (form ID, docker command) from a ``Location`` that ``form_location`` built.
+    """Splits the argument of a form's navigation target into (form ID, docker command that prefills the form).
 
-    The command is used to prefill the form, and may be empty.
+    For example, ``service-create docker service create nginx`` is split at its first space. The command may be empty.
     """
     name, _, line = location.argument.partition(" ")
     return name, line

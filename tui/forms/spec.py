@@ -27,7 +27,8 @@ if TYPE_CHECKING:
     from backends.cluster_api import Cluster
 
 _T = TypeVar("_T")
-#: Values by field: a flag's name without dashes, or an argument in capitals. An empty field is absent.
+#: Maps a field name to its values. The name is that of a flag without the leading dashes (``env``), or of a positional
+#: argument in capitals (``IMAGE``). Empty fields are omitted.
 Values = Mapping[str, tuple[str, ...]]
 
 
@@ -39,7 +40,7 @@ class Original:
     values: Values = field(default_factory=dict)
     """The original field values."""
     base: Any = None
-    """The edited object, from which the update request is built."""
+    """The Docker object being edited, in the type that its form needs to build the update command."""
     version: int = 0
     note: str = ""
     """A note shown below the fields."""
@@ -49,13 +50,13 @@ class Original:
 
 @dataclass(frozen=True, slots=True)
 class FormData:
-    """Data that ``FormSpec.fetch_data`` fetched from the engine. Unknown values are left empty."""
+    """The data that a form loads from the engine when it opens. Attributes that the form does not need stay empty."""
 
     routes: Sequence[SubnetRoute] = ()
     addresses: Sequence[tuple[str, str]] = ()
-    """The (address, interface) pairs of the engine's host."""
+    """The IP addresses of the engine's host, as (address, interface name) pairs."""
     extra: Any = None
-    """Form-specific data."""
+    """Any other data that a particular form needs, such as the nodes' network interfaces."""
     original: Original | None = None
     """The edited object, whose values prefill the fields."""
     values: Values | None = None
@@ -71,13 +72,13 @@ class FieldOffer:
     """A value suggested for a form field, which the user can accept with ``ctrl+o``."""
 
     label: str
-    """Display text, such as ``8002`` in ``^o use 8002``."""
+    """The suggested value as shown to the user, such as ``8002`` in the key hint ``^o use 8002``."""
     values: tuple[str, ...]
-    """The field's values after the offer is accepted."""
+    """All the values that the field will have once the user accepts the suggestion."""
 
     @classmethod
     def first_of(cls, texts: Iterable[str]) -> FieldOffer | None:
-        """Offers the first of ``texts`` as the field's only value; ``None`` if there is none."""
+        """Builds a suggestion that sets a form field to the first of ``texts``; ``None`` if ``texts`` is empty."""
         return next((cls(text, (text,)) for text in texts), None)
 
 
@@ -94,16 +95,17 @@ class FormView:
     """Name of the focused field."""
     environment: CommandEnvironment = field(default_factory=lambda: CommandEnvironment(environ={}))
     request: Request | None = None
-    """The request built from the valid field values; ``None`` if no request can be built."""
+    """The docker command built from the valid field values; ``None`` if no command can be built."""
     findings: tuple[Diagnostic, ...] = ()
     memo: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
-    """Results of ``cached`` functions; each view has its own."""
+    """Cache for the results of functions decorated with ``@cached``. Each ``FormView`` has its own cache."""
 
     @property
     def snapshot(self) -> Snapshot:
-        """The cluster state from the viewpoint of the node that will run this form's docker command.
+        """The cluster state in which to look up the names typed in the form.
 
-        The node matters because a name such as ``bridge`` means a different network on each node.
+        It depends on the node that will run the form's docker command, because a name such as ``bridge`` means a
+        different network on each node.
         """
         return _engine_snapshot(self)
 
@@ -112,7 +114,7 @@ class FormView:
         return self.fetched.original
 
     def text(self, name: str) -> str:
-        """Returns a field's text; empty if it has none. For a field with several entries, returns the final entry."""
+        """Returns the value of the form field ``name``: the last value if it has several, or ``""`` if it is empty."""
         return self.values.get(name, ("",))[-1]
 
     def list(self, name: str) -> tuple[str, ...]:
@@ -144,7 +146,7 @@ def _engine_snapshot(view: FormView) -> Snapshot:
     return view.spec.engine.snapshot(view)
 
 
-#: A line beside a field or below it; ``None`` shows nothing.
+#: A function that returns the hint to show beside or below a form field, or ``None`` for no hint.
 FieldHint = Callable[[FormView], Line | None]
 
 
@@ -153,7 +155,7 @@ class FieldSpec:
     """Customizes one field of a form. Anything not set here comes from the field's docker flag."""
 
     label: str = ""
-    """Defaults to a label derived from the flag's name."""
+    """The label shown before the field. By default, it is derived from the flag's name."""
     extra_help: str = ""
     """Extra help, shown after the flag's help text."""
     hint: FieldHint = lambda _: None
@@ -167,11 +169,14 @@ class FieldSpec:
     choices: Callable[[FormView], Sequence[Candidate]] | None = None
     """Returns fixed choices, selected with ``← →``, overriding the flag's choices."""
     default: Callable[[FormView], str] = lambda _: ""
-    """Returns the text shown while the field is empty, overriding the flag's default unless it is empty too."""
+    """Returns the default value to show while the field is empty. If that is ``""``, the flag's default is shown."""
     read_only_reason: str = ""
     """Why the field is read-only; empty if it is editable."""
     required: bool = True
-    """False if the argument, although required by the command, can be supplied through another field."""
+    """False if the field may stay empty although docker requires its argument, because another field can replace it.
+
+    For example, the content of a config can be typed instead of being read from ``FILE``.
+    """
     placeholder: str = ""
     """The value used in place of this positional argument while its field is empty, so that the rest of the form can be
     validated.
@@ -197,7 +202,7 @@ class ExtraFields:
     locate: Callable[[FormView, Diagnostic], Diagnostic] = lambda _, finding: finding
     """Reassigns an error or warning about a docker flag to the form field that supplied the flag's value."""
     extend_request: Callable[[Values, Request], Request] = lambda _, request: request
-    """Returns the request extended with the field values that no flag can express."""
+    """Adds field values that have no docker flag to the parsed command, such as the typed content of a secret."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,7 +212,7 @@ class TargetEngine:
     node: Callable[[FormView], str] = lambda _: ""
     """Returns the engine's node ID; empty for the engine that dnet-tui is connected to."""
     snapshot: Callable[[FormView], Snapshot] = lambda view: seen_from(view.ctx.snapshot, view.spec.engine.node(view))
-    """Returns the cluster state as seen by the target engine."""
+    """Returns the cluster state in which a node-local name, such as ``bridge``, refers to the target node's object."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -218,13 +223,13 @@ class EditCallbacks:
     """Returns the edited object's Docker spec before and after the edit, for validation; ``None`` if either is unknown.
     """
     impact: FieldHint = lambda _: None
-    """Returns the effect shown beside the submit button, such as ``3 tasks restart``."""
+    """Returns the text beside the submit button that says what the edit will cause, such as ``3 tasks restart``."""
     fill: Callable[[FormView, Request], Values | str] | None = None
     """Returns the field values after applying a pasted update command, or an error message."""
     key_of: Callable[[Request, Snapshot], Key | None] | None = None
-    """Returns the key of the object that a pasted update command refers to."""
+    """Returns the key (kind and ID) of the Docker object named in a pasted command such as ``service update web``."""
     rebase: Callable[[FormView, Any, int], Original] | None = None
-    """Returns a new ``Original`` from the object's current spec and version, after a concurrent change."""
+    """Returns the form's new baseline values after someone else changed the object, given its new spec and version."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -234,13 +239,13 @@ class FormSpec:
     id: str
     """Form ID, such as ``service-create``. Used as ``Location.argument`` to open the form."""
     command: AnyVerb | None = None
-    """The docker subcommand that the form builds.
+    """The docker subcommand that the form runs, such as ``service create``.
 
-    If it is ``None``, the form has only the fields in ``extra``, and the page that shows it decides what submitting
-    does. Each value is validated by the type of its flag.
+    ``None`` for a form that is not a docker command, such as the SSH settings. Such a form has only the fields in
+    ``extra``, each validated by its declared type, and the page that shows the form handles submitting.
     """
     title: str
-    """The last part of the breadcrumb, such as ``new service``."""
+    """The form's title, such as ``new service``. It is shown at the end of the breadcrumb trail."""
     view: str
     """The list view that the form belongs to, such as ``services``."""
     button: str
@@ -251,7 +256,7 @@ class FormSpec:
     sections: Mapping[Section, str] = field(default_factory=dict)
     """Overrides for section titles."""
     hidden: frozenset[str] = frozenset()
-    """Flags that get no field."""
+    """Names of the docker flags that the form does not show."""
     first: str = ""
     """The field focused when the form opens; defaults to the first field."""
     defaults: Callable[[Snapshot], Values] = lambda _: {}
@@ -259,7 +264,10 @@ class FormSpec:
     command keeps docker's defaults.
     """
     pasted: Callable[[str], Values] = lambda _: {}
-    """Returns the field values that pasted text stands for; empty if it is ordinary text."""
+    """Handles pasted text with a special meaning, such as a whole Compose file, and returns the field values to set.
+
+    An empty result means that the text is pasted into the focused field as usual.
+    """
     extra: ExtraFields = ExtraFields()
     engine: TargetEngine = TargetEngine()
     side: Callable[[FormView, int], Sequence[Line]] = lambda *_: ()
@@ -270,24 +278,32 @@ class FormSpec:
     Each appears at the field named by ``Diagnostic.flag``.
     """
     compiled: Callable[[Any, CommandEnvironment], object] = lambda *_: None
-    """Validates the form's request by converting it to its Docker API representation, as far as is possible without an
-    engine.
+    """Validates the form's docker command by building its Engine API request body, without contacting an engine.
 
     Raises ``BadCommand`` with all errors, whereas the form's other checks would report only the first.
     """
     fetch_data: Callable[[Cluster, tuple[Key, ...]], Awaitable[FormData]] | None = None
     """Queries the engine when the form opens. May raise ``BackendError``."""
     done: Callable[[FormView, Outcome], Location] | None = None
-    """Returns the location to open after a successful submit. By default, the object is selected in the ``view`` list.
+    """Returns where to navigate after a successful submit.
+
+    By default, dnet-tui opens the list named by ``view`` and selects the created or edited object.
     """
     follow_up: Callable[[FormView], Request | None] = lambda _: None
-    """Returns a request to plan and confirm after the form's own request has succeeded, or ``None``."""
+    """Returns a second docker command to offer once the form's command has succeeded, or ``None``.
+
+    For example, after a secret is replaced, the user is asked whether to remove the old version.
+    """
     editor: bool = False
     """Whether the form's multi-line field opens in the user's editor as soon as the form has loaded."""
     edit: EditCallbacks | None = None
-    """Set if the form edits an existing object."""
+    """Callbacks for editing an existing Docker object; ``None`` if the form creates a new object."""
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]] | None = None
-    """Builds the request to send from that of the fields: a sequence of requests, or an edit form's update."""
+    """Converts the docker command that the fields describe into the command to run, or returns errors.
+
+    Needed only if the two differ. For example, the fields of the service edit form describe a ``service create``, which
+    is converted to a ``service update``.
+    """
     for_cluster: Callable[[FormSpec, Snapshot], FormSpec] = lambda spec, _: spec
     """Adds fields that depend on the cluster when the form opens, such as one per node."""
 
@@ -304,7 +320,7 @@ class FormSpec:
 
     @property
     def verb(self) -> AnyVerb:
-        """``command``, for code that handles only the forms of docker commands."""
+        """The form's docker subcommand: like ``command``, but asserts that it is not ``None``."""
         assert self.command is not None
         return self.command
 

@@ -93,7 +93,11 @@ _NAME = Flag("name", STRING, "apply to this node, or to a name pattern", Section
 
 
 def form_data(node: Node, mappings: Mapping[str, NodeMapping], target: SshTarget | None) -> FormData:
-    """Returns a node's saved SSH settings as field values. ``target`` has the values that are in effect."""
+    """Returns the data that prefills the SSH settings form for ``node``.
+
+    ``mappings`` holds the settings saved in dnet-tui's configuration. ``target`` holds the values currently used to
+    connect, which the form shows as placeholders in empty fields.
+    """
     name, saved = mapping_of(mappings, node.hostname, node.id)
     name, saved = name or node.hostname or node.id, saved or NodeMapping()
     texts = {flag.name: str(getattr(saved, flag.name) or "") for flag in _SETTINGS} | {
@@ -106,14 +110,17 @@ def form_data(node: Node, mappings: Mapping[str, NodeMapping], target: SshTarget
 
 
 def entry_name(view: FormView) -> str:
-    """Returns the ``NAME`` of the ``[nodes.NAME]`` table to save to: a host name, a node ID or a pattern."""
+    """Returns the name under which the SSH settings are saved, as ``[nodes.NAME]`` in the configuration file.
+
+    The name is a host name, a node ID or a pattern such as ``worker-*``.
+    """
     return view.text("name") or (view.original.name if view.original is not None else "")
 
 
 def entry(view: FormView) -> dict[str, Any]:
-    """Returns the ``[nodes.NAME]`` table for the form's values, without empty or invalid ones.
+    """Returns the form's SSH settings as a dict to save in the configuration file. Empty or invalid fields are omitted.
 
-    Its keys are also the fields of ``NodeMapping``.
+    The keys are also the field names of ``NodeMapping``.
     """
     convert: dict[str, Callable[[str], object]] = {"port": int, "sudo": lambda text: text == "yes"}
     valid = [flag.name for flag in _SETTINGS if view.is_valid(flag.name)]
@@ -121,7 +128,7 @@ def entry(view: FormView) -> dict[str, Any]:
 
 
 def ssh_line(view: FormView, host: str) -> str:
-    """Returns the ``ssh`` command that connects to the node's engine. ``host`` applies if the form names none."""
+    """Returns the ``ssh`` command equivalent to the form's settings. ``host`` is used if the host field is empty."""
     args = ["ssh"]
     for name, option, default in (("key", "-i", ""), ("port", "-p", "22"), ("jump", "-J", "none")):
         if view.text(name) not in ("", default):
@@ -133,7 +140,11 @@ def ssh_line(view: FormView, host: str) -> str:
 
 
 def page_rows(form: Form, fields: RenderedFields, path: str, host: str, cells: int, *, focused: bool) -> list[Line]:
-    """Renders the whole form: ``fields``, the button, what would be saved in ``path``, and the ``ssh`` command."""
+    """Renders the page for a node's SSH settings.
+
+    It shows ``fields``, the Save button, a preview of the TOML to be saved in the file ``path``, and the equivalent
+    ``ssh`` command.
+    """
     view, name = form.view, entry_name(form.view)
     table = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in entry(view).items()]
     if table or form.validation.errors:
@@ -157,7 +168,11 @@ def page_rows(form: Form, fields: RenderedFields, path: str, host: str, cells: i
 
 
 def _field(flag: Flag) -> FieldSpec:
-    """Shows the value that is in effect in an empty field, and the source of the value beside the field."""
+    """Builds the form field for one SSH setting.
+
+    While empty, the field shows the value that SSH currently uses. The hint beside the field says where the value comes
+    from.
+    """
 
     def in_effect(view: FormView) -> str:
         fact = view.fetched.extra.get(flag.name)
@@ -165,7 +180,7 @@ def _field(flag: Flag) -> FieldSpec:
 
     def source(view: FormView) -> Line | None:
         if flag.choices and view.focused == flag.name:
-            return None  # leaves room for the keys that choose
+            return None  # the default hint, "← → 2 choices", is shown instead
         fact = view.fetched.extra.get(flag.name)
         return quiet("this form" if view.text(flag.name) else fact.source if fact is not None else "")
 

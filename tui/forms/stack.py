@@ -27,7 +27,10 @@ _MAX_SERVICES = 12
 
 
 def _found_files(env: CommandEnvironment) -> tuple[str, ...]:
-    """Returns the files that ``docker compose`` would use; those in the working directory by name alone."""
+    """Returns the Compose files that ``docker compose`` would use by default.
+
+    A file in the working directory is returned as a bare file name.
+    """
     paths = find_files(env)
     here = env.absolute(".") if paths else ""
     return tuple(os.path.basename(p) if os.path.dirname(p) == here else folders.abbreviate(p) for p in paths)
@@ -60,7 +63,7 @@ def _services(view: FormView) -> list[str]:
 
 def _name_hint(view: FormView) -> Line | None:
     if not view.list("STACK"):
-        return quiet("default: project's")
+        return quiet("default: project name")
     if services := _services(view):
         return quiet(f"exists: {plural(len(services), 'service')}")
     return good("new stack") if view.is_valid("STACK") else None
@@ -82,7 +85,7 @@ def _side(view: FormView, cells: int) -> list[Line]:
     services = _services(view)
     rows = wrapped("Nothing is sent until you confirm the plan.", cells)
     if services:
-        rows += [BLANK, heading(f"Now in {view.text('STACK')}", quiet(plural(len(services), "service")), cells)]
+        rows += [BLANK, heading(f"Currently in {view.text('STACK')}", quiet(plural(len(services), "service")), cells)]
         rows += [cut_line(((name, ""),), cells) for name in services[:_MAX_SERVICES]]
         return [*rows, *and_more(len(services), _MAX_SERVICES)]
     if stacks := sorted(view.snapshot.stacks):
@@ -110,7 +113,9 @@ SPEC = FormSpec(
             below=_folder,
             default=lambda view: _default_files(view) or "none",
         ),
-        "STACK": FieldSpec("Name", "If empty, the file's name: key, or else the name of its folder.", hint=_name_hint),
+        "STACK": FieldSpec(
+            "Name", 'If empty, the "name" in the Compose file, or else the name of its directory.', hint=_name_hint
+        ),
         "env-file": FieldSpec("Env files", "They replace .env. Later files override earlier ones."),
         "profile": FieldSpec("Profiles"),
         "rollback-on-failure": FieldSpec("Roll back on failure"),

@@ -16,7 +16,7 @@ from tui.forms.fields import Field, InputType, all_fields
 from tui.forms.spec import FormView, Values
 from tui.forms.values import BuildResult, build
 
-#: Maximum number of passes that look for more errors by dropping the fields that failed.
+#: Maximum number of validation passes. Each pass leaves out the fields that have failed, to reveal further errors.
 _ROUNDS = 6
 
 
@@ -25,12 +25,11 @@ class Validation:
     """Result of validating a form: the docker command that it describes, and any errors."""
 
     view: FormView
-    """The form's state, including its request, errors and warnings. In each error or warning, ``flag`` is a field name.
-    """
+    """The form's state, including its errors and warnings. The ``flag`` of each error or warning names its field."""
     request: Request | None
-    """The request to send; ``None`` while there are errors, or if the form has no docker command."""
+    """The docker command to run; ``None`` while there are errors, or if the form has no docker command."""
     line: str
-    """The equivalent docker command, including invalid values."""
+    """The form's docker command as text to display. It includes invalid values too."""
     missing: tuple[str, ...]
     """Required fields that are empty."""
     rows: Mapping[tuple[str, int], Diagnostic]

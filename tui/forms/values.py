@@ -28,7 +28,7 @@ class BuildResult:
     request: Request | None
     errors: tuple[FlagError, ...] = ()
     missing: frozenset[str] = frozenset()
-    """Required arguments that are empty; the request contains their placeholders."""
+    """Names of the required arguments that are still empty. ``request`` contains placeholders for them."""
 
 
 def build(spec: FormSpec, values: Values) -> BuildResult:

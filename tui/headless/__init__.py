@@ -35,7 +35,7 @@ def main(options: StartOptions) -> int:
             return show(man.page())
     except UsageError as problem:
         return report_failure(options.command, options.args, f"dnet-tui: {problem}", 2)
-    # Most objects of a command live until it ends, so frequent collections would free little.
+    # Most Python objects live until the command exits, so frequent garbage collection would free little.
     gc.set_threshold(50_000)
     from tui.headless.program import run
 

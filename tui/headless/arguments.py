@@ -16,7 +16,8 @@ _YES: Option = (
     "",
     "when dnet-tui runs in a container: continue even if your configuration is not mounted",
 )
-#: Default of ``--timeout`` if the relay service may start: SSH must fail first, and a node may pull an image.
+#: Default ``--timeout`` if dnet-tui may start its relay service to reach nodes without SSH. It is longer than usual,
+#: because SSH must fail first, and a node may have to pull an image.
 LINK_TIMEOUT = 30.0
 _TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for responses; 10 by default")
 _ONE_JSON: Option = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
@@ -140,7 +141,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
             "--confirm",
             "",
             "NAME",
-            "the service's name again; required in a context marked production if the copy can write to its volumes",
+            "the service's name again; required in a context marked production if the task can write to its volumes",
         ),
         _WITHOUT_JOURNAL,
         _TIMEOUT,
@@ -202,13 +203,13 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     "revisions": (_JSON, _WIDE, _TIMEOUT),
     "recover": (
         ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
-        ("--confirm", "", "NAME", "the confirmation word for production: finish or undo"),
+        ("--confirm", "", "ACTION", "in a context marked production, repeat the action: finish or undo"),
         _WITHOUT_JOURNAL,
         _JSON,
         _TIMEOUT,
     ),
 }
-#: What ``--via-swarm`` may need. Commands that make changes describe these options themselves.
+#: Options that may be needed along with ``--via-swarm``. Commands that make changes have their own help for them.
 _FOR_LINK: tuple[Option, ...] = (
     ("--confirm", "", "NAME", "the context's name; required for --via-swarm in a context marked production"),
     ("--without-journal", "", "", "start the relay service even if dnet-tui cannot record it in its journal"),
@@ -253,14 +254,14 @@ _NOTES = {
         "After the word deploy, -c names a file; select a context with --context, or with -c before that word.\n"
     ),
     "revisions": (
-        "Lists the kept revisions, oldest first, and what was changed by hand since the current one. With N, shows\n"
+        "Lists the stored revisions, oldest first, and any manual changes since the current one. With N, shows\n"
         "what changed from revision N to the running services; with M too, from revision N to revision M.\n"
         "Exit code: 0 success, 1 no response or N or M is unreadable, 2 usage or an unknown stack or revision,\n"
         "3 a listed revision is unreadable.\n"
     ),
     "rollback": (
         "Without REVISION, restores the last revision that did not fail and differs from the running services, so\n"
-        "changes by hand are undone first. The rollback is recorded as a new revision.\n"
+        "manual changes are undone first. The rollback is recorded as a new revision.\n"
     ),
     "stop": "Global services stop too. Networks, volumes, secrets and configs are kept.\n",
     "update-images": "Without SERVICE, updates every service whose tag has a newer digest in its registry.\n",
@@ -280,7 +281,7 @@ _NOTES = {
     "run": (
         "Starts one task with the service's image, environment, secrets, configs, networks and mounts, but without\n"
         "its ports, aliases, labels and health check. The entrypoint does not run. Without a command, opens a shell.\n"
-        "The copy is removed afterwards, also after ctrl-c. The exit code is the command's own, or 126 not\n"
+        "The task is removed afterwards, even after ctrl-c. The exit code is the command's own, or 126 not\n"
         "executable, 127 not found, 1 failed to start, 2 usage or not confirmed.\n"
     ),
     "plan": (
@@ -301,8 +302,8 @@ _NOTES = {
     ),
     "cp": (
         "Copies a file or directory like docker cp, for a container, task or service on any node; the image needs\n"
-        "no tools. A copy appears only once it is complete. Files are replaced; directories, links and devices\n"
-        "never are. SOURCE/. copies the contents of a directory, LINK/ the directory that a link points to.\n"
+        "no tools. The destination appears only once it is complete. Files are replaced; directories, links and\n"
+        "devices never are. SOURCE/. copies the contents of a directory, LINK/ the directory that a link points to.\n"
         "Exit code: 0 success, 1 failure (the message says what has changed, if anything), "
         "2 usage or not confirmed.\n"
     ),
@@ -319,12 +320,12 @@ _NOTES = {
         "  dnet-tui completion fish | source\n"
     ),
     "record": (
-        "Only reads the cluster. Writes to the state directory, and keeps 7 days and 500 MB unless [record] in the\n"
-        "configuration sets other limits. Waits for an engine that does not respond.\n"
+        "Does not change the cluster. Writes to the state directory, and keeps 7 days and 500 MB unless [record]\n"
+        "in the configuration sets other limits. If the engine does not respond, waits until it does.\n"
         "Exit code: 0 stopped by a signal, 1 another process is recording or the file cannot be used, 2 usage.\n"
     ),
     "snapshot": (
-        "Without a recording of that period, writes the present state and the engines' recent events. Secrets are\n"
+        "Without a recording of that period, writes the current state and the engines' recent events. Secrets are\n"
         "redacted, but names, addresses and log lines are not: share the file accordingly.\n"
         "Exit code: 0 success, 1 no response or FILE cannot be written, 2 usage or FILE exists, 3 some nodes were\n"
         "unreachable (see stderr).\n"
@@ -336,7 +337,7 @@ _NOTES = {
         "CRITICAL shop_worker 1/4, observe_loki 0/1\nCHECK is replicas, updates, nodes, quorum, certificate, "
         "networks, ports, health, disk or load; by default,\nall are run. A service with no running replica is "
         "critical. Other nodes are queried over SSH for their\ncontainers, disks and load; if SSH fails, those "
-        "checks are skipped for that node. If you asked for them by\nname, the result is unknown.\n"
+        "checks are skipped for that node. If you named one of those\nchecks, the result is UNKNOWN.\n"
         "Exit code: 0 ok, 1 warning, 2 critical, 3 unknown (no response, or a usage error).\n"
     ),
     "flows": (
@@ -349,13 +350,13 @@ _NOTES = {
     "trace": (
         "FROM is a service, task, container or node. TO is one of those, or any name or address that FROM could use.\n"
         "Without PORT, the ports that TO listens on are tried. Every hop is tested from FROM's own network namespace.\n"
-        "A URL, such as https://shop.example.com/cart, is followed through DNS, TLS and the reverse proxy to a task.\n"
+        "A URL, such as https://shop.example.com/cart, is traced through DNS, TLS and the reverse proxy to a task.\n"
         "Exit code: 0 reachable, 1 unreachable or TO does not resolve, 2 usage, 3 inconclusive.\n"
     ),
     "firewall": (
         "Prints commands to run as root on each node; changes nothing. Swarm's ports are opened only to the other\n"
         "nodes, and published ports to everyone. Detecting a node's firewall needs root there, as for doctor.\n"
-        "Exit code: 0 success, 1 no response, 2 usage, 3 a node's address or its format is unknown.\n"
+        "Exit code: 0 success, 1 no response, 2 usage, 3 a node's address or type of firewall is unknown.\n"
     ),
     "capture": (
         "Captures the traffic of the named object's running containers, until ctrl-c or the file is full. "
@@ -369,18 +370,18 @@ _NOTES = {
     "doctor": (
         "Sends small packets between all nodes and queries the containers' DNS servers; changes nothing. Needs "
         "root\non the nodes: through SSH, sudo (if the configuration allows it), --allow-helper or --via-swarm.\n"
-        "Exit code: 0 healthy, 1 findings, 2 usage, 3 no response, or no findings but some nodes were not checked.\n"
+        "Exit code: 0 healthy, 1 problems found, 2 usage, 3 no response, or no problems but some nodes were skipped.\n"
     ),
     "timeline": (
         "Needs no recording: reads the task history, the engines' events, stopped containers, and the engine's and\n"
-        "kernel's logs on the nodes that can be reached. A cause is given only with evidence. What is not known is\n"
+        "kernel's logs on the nodes that can be reached. A cause is given only with evidence. Missing data is\n"
         "listed at the end, with the reason.\n" + _CODES
     ),
-    "events": "Without --since: the last hour, as far as the engines still have it; with --follow only new events.\n",
+    "events": "Without --since, prints the last hour's events that the engines still have; with --follow, new ones.\n",
 }
 #: Sub-commands that take a docker command.
 DOCKER_LINES = ("plan", "do")
-#: Sub-commands that take a name, and then a command to run there.
+#: Sub-commands that take the name of a container or service, followed by a command to run in it.
 RUNNING = ("exec", "run")
 #: Commands whose positional arguments may be mixed with options.
 _MIXED: tuple[str, ...] = (
@@ -410,7 +411,7 @@ class Arguments:
     json: bool = False
     wide: bool = False
     filter: str = ""
-    """All filters, joined by spaces."""
+    """The expressions of all ``--filter`` options, joined by spaces."""
     timeout: float = 10.0
     timeout_given: bool = False
     since: str = ""
@@ -429,7 +430,7 @@ class Arguments:
     size: str = ""
     bytes: str = ""
     allow_helper: bool = False
-    """Whether helper containers may be started on nodes."""
+    """Whether dnet-tui may start a temporary container to get root access on a node (``--allow-helper``)."""
     target: str = ""
     interactive: bool = False
     tty: bool = False
@@ -449,7 +450,10 @@ class Arguments:
     yes: bool = False
     confirm: str = ""
     confirmations: tuple[str, ...] = ()
-    """Every ``--confirm``: in production, the relay service and the command may each need one."""
+    """The values of all ``--confirm`` options.
+
+    In a context marked production, two may be needed: one for ``--via-swarm`` and one for the command itself.
+    """
     sample: bool = False
     line: bool = False
     tools: bool = False
@@ -460,7 +464,10 @@ class Arguments:
     quiet: bool = False
     plan: bool = False
     stack_flags: tuple[str, ...] = ()
-    """The flags of a stack command that its ``Verb`` parses, such as ``--compose-file=shop.yaml``."""
+    """Flags of a stack command (such as ``deploy``) that are passed on unparsed: ``--compose-file=shop.yaml``.
+
+    They are parsed later, by the same code as a command typed in the UI.
+    """
 
 
 def options_of(command: str) -> tuple[Option, ...]:
@@ -469,7 +476,10 @@ def options_of(command: str) -> tuple[Option, ...]:
 
 
 def _verb_options(command: str) -> Iterator[Option]:
-    """Yields the flags of a stack command's ``Verb``. Importing them is slow, so other commands do not."""
+    """Yields the options specific to a stack command, such as ``--compose-file`` for ``deploy``.
+
+    Yields nothing for other commands, which thus avoid the slow imports below.
+    """
     if command not in STACK_COMMANDS:
         return
     from backends.change.cli.flags import Source
@@ -643,7 +653,10 @@ def _seconds(text: str, name: str) -> float:
 
 
 def since(text: str, now: float, option: str = "--since") -> float:
-    """Parses the value of an option that takes a time. A small number means seconds. Raises ``UsageError``."""
+    """Converts the value of ``--since`` or ``--until``, such as ``10m`` or ``03:00``, to a Unix timestamp.
+
+    A plain number of up to 8 digits means that many seconds ago. Raises ``UsageError`` if the text is not a time.
+    """
     from backends.state.time_input import parse_time
 
     try:

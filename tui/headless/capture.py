@@ -24,7 +24,7 @@ from tui.text.span import line
 
 _KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NETWORK)
 _NEED = RequiredData(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}), everywhere=True)
-#: Maximum number of packets buffered while their delivery status is pending.
+#: Maximum number of packets buffered while waiting to see whether they arrive at their destination.
 _MAX_PACKETS = 50_000
 
 
@@ -53,7 +53,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise BackendError(f"no container of {' and '.join(args.positionals)} is running.")
     listed = filter(None, map(result.snapshot.containers.get, containers))
     if need.only is not None and not args.port and any(one.network_mode == "host" for one in listed):
-        await settle(cluster, _NEED, args.timeout)  # a later replica is refused only if its container is listed
+        # Load the containers of all nodes: a host-network replica that starts later can be refused only if it is known.
+        await settle(cluster, _NEED, args.timeout)
     inaccessible = [one.method is None for one in await start_probes(cluster, set(containers.values()))]
     if all(inaccessible):
         return 1

@@ -23,7 +23,7 @@ from tui.text.ago import stamp
 from tui.text.clean import clean
 
 _PER_NODE = frozenset({Kind.CONTAINER})
-#: Checks by their names in findings, with the kinds that each needs besides nodes and services.
+#: Maps the name of a check (``Finding.check``) to the object kinds that it needs besides nodes and services.
 CHECKS: dict[str, frozenset[Kind]] = {
     "replicas": frozenset(),
     "updates": frozenset(),
@@ -44,10 +44,11 @@ _MEASURED = frozenset({"disk", "load"})
 _ON_NODES = _MEASURED | {"health"}
 #: Exit codes by status.
 CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
-#: Seconds of the timeout that are not spent waiting for other nodes, unless a per-node check was named. The managers
-#: have most of the data, and monitoring agents wait only ten seconds.
+#: Seconds subtracted from the timeout when waiting for other nodes, unless the user named a per-node check. The
+#: managers have most of the data, and monitoring agents wait only ten seconds.
 _RESERVE = 7.0
-#: The same while a relay service is starting; it is left for the metrics and for removing the link.
+#: Seconds subtracted instead while the relay service is starting. They are needed to read the metrics and to remove
+#: that service.
 _LINK_RESERVE = 3.0
 #: Maximum number of problems in the status line; JSON has all of them.
 _MAX_PROBLEMS = 20
@@ -166,7 +167,7 @@ def _why_swarm_unknown(snapshot: Snapshot) -> str:
 
 
 def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
-    """Returns whether a problem is critical: its severity is ``err``, or a service has no running replica."""
+    """Returns whether a cluster problem counts as CRITICAL: if it is an error, or a service has no running replica."""
     service = services_health(snapshot, now).get(finding.key.id) if finding.check == "replicas" else None
     return finding.severity == "err" or (service is not None and not service.running)
 

@@ -24,7 +24,7 @@ def _bytes(name: str) -> Callable[[Any], str]:
 
 
 _FLAGS = ("ingress", "internal", "attachable", "encrypted", "ipv6", "config_only")
-#: Columns that do not show the field of the same name: another field, or a function of the record.
+#: By default, a column shows the JSON field of the same name. These columns show another field or a computed value.
 _FIELDS: Mapping[str, str | Callable[[Any], object]] = {
     "id": lambda r: r["id"].removeprefix("sha256:")[:12],
     "image": lambda r: short_image(r["image"]),
@@ -55,7 +55,7 @@ _MUTED = frozenset(
     {"id", "addresses", "address", "ports", "command", "mode", "networks", "desired", "container", "subnets"}
     | {"flags", "labels", "by", "mountpoint"}
 )
-#: Tones for Docker states that the state layer does not cover.
+#: Colours for the Docker states that ``backends.state.severity`` does not cover.
 _TONES = {"unhealthy": "err", "exited": "muted", "dead": "err", "rejected": "err", "orphaned": "warn", "drain": "muted"}
 
 

@@ -1,4 +1,4 @@
-# Completion of dnet-tui for bash:  source <(dnet-tui completion bash)
+# Bash completion for dnet-tui:  source <(dnet-tui completion bash)
 _dnet_tui() {
   local line=${COMP_LINE:0:COMP_POINT} word
   # Bash replaces only what follows the last = or : of a word.

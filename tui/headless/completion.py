@@ -33,7 +33,7 @@ SHELLS = ("bash", "zsh", "fish")
 _Completion = tuple[str, str]
 #: Asks the shell to complete a path.
 _PATHS: _Completion = (":paths", "")
-#: Words that need no quotes in any shell; no others are offered.
+#: Matches words that need no quoting in any shell. Only such words are offered as completions.
 _PLAIN = re.compile(r"[\w/.-][\w@+=:,/.-]*", re.ASCII)
 _REDIRECTION = re.compile(r"\s[\d&]?[<>]{1,3}&?\s*[^\s<>]*")
 _REDIRECTING = re.compile(rf"{_REDIRECTION.pattern}$")
@@ -66,7 +66,7 @@ def completions(line: str) -> list[_Completion]:
         return [_PATHS]
     for closing in ("", "'", '"'):
         with contextlib.suppress(ValueError):
-            # After a blank, the last word is empty.
+            # The appended "_" makes shlex return a last word even if the line ends in a space.
             _, *words, last = shlex.split(f"{_REDIRECTION.sub('', line)}_{closing}")
             break
     else:

@@ -1,5 +1,5 @@
 #compdef dnet-tui
-# Completion of dnet-tui for zsh, after compinit:  source <(dnet-tui completion zsh)
+# Zsh completion for dnet-tui. Load it after compinit:  source <(dnet-tui completion zsh)
 _dnet-tui() {
   local word about
   local -a whole begun

@@ -83,9 +83,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
-    """Asks before overwriting files in production, or in place. Raises ``Declined`` unless the user agrees.
+    """Asks before ``cp`` overwrites files, if the context is marked production or the overwrite is not atomic.
 
-    Overwriting in place, as a bind-mounted file requires, destroys the file if the copy fails.
+    A bind-mounted file cannot be replaced atomically. It must be written in place, so a failed copy destroys it. Raises
+    ``Declined`` unless the user agrees.
     """
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:

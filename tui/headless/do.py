@@ -25,7 +25,7 @@ from tui.headless.settle import ConnectedCluster
 from tui.options import STACK_COMMANDS, UsageError
 from tui.text.clean import clean
 
-#: Exit codes: refused or failed; outcome unknown.
+#: Exit codes for a change that was refused or failed, and for one whose outcome is unknown.
 FAILED, UNKNOWN = 1, 3
 _CODES = {
     ChangeStatus.DONE: 0,
@@ -74,7 +74,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
     for_stack = is_for_stack(plan)
     shows_plan = for_stack and prepared.changes and not plan.errors and _prompts(plan, args, production)
     if for_stack and not shows_plan:
-        # An image without a digest matters only if it is sent.
+        # Warn that an image has no digest only if the command will actually change something.
         warnings = (text for text in plan.all_warnings if prepared.compiled.writes or not is_digest_warning(text))
         for text in (*file_report(plan), *warnings):
             plain.print_message(text)
@@ -140,7 +140,7 @@ def _needs_name(plan: Plan, production: bool) -> bool:
 
 
 def _prompts(plan: Plan, args: Arguments, production: bool) -> bool:
-    """Returns whether ``confirm`` will ask a question."""
+    """Returns whether the user will be asked on the terminal to confirm the planned change."""
     is_settled = args.confirm if _needs_name(plan, production) else args.yes or plan.verdict is ConfirmationLevel.DO
     return not is_settled and plain.can_ask()
 
@@ -148,8 +148,8 @@ def _prompts(plan: Plan, args: Arguments, production: bool) -> bool:
 async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: bool = False) -> bool:
     """Asks the user to confirm a docker command if it needs confirmation, and returns whether to proceed.
 
-    With ``in_full``, even a harmless command's whole plan is shown. Raises ``UsageError`` if confirmation is needed and
-    there is no terminal.
+    Before asking about a high-risk command, prints its full preview. With ``in_full``, the preview is printed before
+    any question. Raises ``UsageError`` if confirmation is needed and there is no terminal.
     """
     if _needs_name(plan, production):
         return await _confirm_by_name(plan, args)

@@ -38,7 +38,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             _print(fault, connection.style)
     if note := report.one_shot_note:
         plain.print_message(note)
-    # Nodes that are down are already reported as findings.
+    # Nodes that are down were already printed above as problems.
     reported = {fault.where.node for fault in report.faults if fault.cause is FaultCause.NODE_DOWN}
     missing = inaccessible_nodes((one for name, one in report.nodes.items() if name not in reported), cluster.snapshot)
     plain.print_skipped(missing, args.json, cluster)

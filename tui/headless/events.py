@@ -23,11 +23,11 @@ from tui.text.ago import stamp
 from tui.text.fit import fit
 from tui.text.span import line
 
-#: An engine's networks tell when it started.
+#: Networks are loaded because the creation time of ``bridge`` shows when an engine last started.
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK})
 _NEED = RequiredData(_KINDS, frozenset({Kind.CONTAINER}), everywhere=True)
-#: Engines replay buffered events without an end marker. The replay counts as finished after this many seconds of
-#: silence, or in total.
+#: Engines send their past events without an end marker. dnet-tui stops waiting for more after ``_REPLAY_IDLE`` seconds
+#: of silence, or after ``_REPLAY_TIMEOUT`` seconds in total.
 _REPLAY_IDLE, _REPLAY_TIMEOUT = 0.5, 3.0
 #: Seconds over which events are batched, so that they print in time order across engines.
 _BATCH_WINDOW = 0.2
@@ -83,7 +83,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     printer = Printer(cluster.events, args, connection.style)
     result = await settle(cluster, _NEED, args.timeout)
     if args.follow:
-        # Report now, because following never ends.
+        # Report unreachable nodes now, because the loop below never ends.
         plain.print_skipped(result.skipped, args.json, cluster)
         plain.flush()
     await wait_for_replay(cluster)

@@ -25,11 +25,14 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
             code = 3
     sys.stderr.write(f"{text}\n")
     record_error(command, text.removeprefix("dnet-tui: "), as_json="--json" in args and "--plan" not in args)
-    return 3 if command == "doctor" and code == 1 else code  # for doctor, 1 means findings
+    return 3 if command == "doctor" and code == 1 else code  # for doctor, 1 means "problems found"
 
 
 def record_error(command: str, text: str, *, as_json: bool) -> None:
-    """Prints the JSON outcome of a stack command that ended without a result from the engine."""
+    """Prints the error ``text`` as a JSON object, if a stack command such as ``deploy`` was run with ``--json``.
+
+    Used when the command fails before the engine returns a result, so that a script still gets JSON to parse.
+    """
     if as_json and command in STACK_COMMANDS and sys.stdout:
         from tui.headless import plain
 

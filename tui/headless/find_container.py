@@ -25,7 +25,7 @@ _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
 _PRIMARY_ONLY = RequiredData(_KINDS, frozenset({Kind.CONTAINER}))
 _ALL_NODES = replace(_PRIMARY_ONLY, everywhere=True)
 _ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
-#: Minimum length of an ID prefix, as on the screen.
+#: Minimum length of an ID prefix, the same as in the UI.
 _MIN_ID_LENGTH = 4
 _MAX_LISTED = 6
 _T = TypeVar("_T", Container, Task)
@@ -37,7 +37,7 @@ class Replicas:
 
     containers: tuple[Container, ...]
     unreachable: tuple[SkippedNode, ...] = ()
-    """One entry per replica; its ``reason`` starts with the task name."""
+    """One entry for each replica whose container cannot be reached. Each ``reason`` starts with the task's name."""
 
 
 class Finder:
@@ -57,7 +57,7 @@ class Finder:
         result = container_for(snapshot, key, needs)
         for first_only in (True, False) if starts_links(self._cluster) else (False,):
             if isinstance(result, str) and key.kind is Kind.SERVICE:
-                # Only its tasks show where else it runs.
+                # Load the service's tasks to find replicas on other nodes.
                 result = container_for(await self._with_tasks(key, node, first_only=first_only), key, needs)
         if isinstance(result, str):
             raise _refused(result)
@@ -103,9 +103,9 @@ class Finder:
             if Kind.CONTAINER not in kinds:
                 is_settled = True  # the managers know all services and tasks
             elif is_settled and keys[0].kind is Kind.TASK:
-                is_settled = False  # its container is needed
+                is_settled = False  # the task's container must still be loaded from its node
         if not is_settled:
-            # Wait for other nodes only now, so that a hanging node does not delay swarm-wide names.
+            # Wait for other nodes only now, so that a hanging node does not delay a lookup the managers can do.
             only = _only(snapshot, node) or await needed_nodes(self._cluster, (name,), node, self._timeout)
             result = await settle(self._cluster, replace(_ALL_NODES, only=only), self._timeout)
             snapshot, missing = result.snapshot, result.skipped
@@ -118,7 +118,12 @@ class Finder:
         return resolve_name(narrow, name, kinds, missing, node), narrow
 
     async def _with_tasks(self, key: Key, node: str, *, first_only: bool = False) -> Snapshot:
-        """Loads a service's tasks and containers. With ``first_only``, the node of its best replica is enough."""
+        """Loads the tasks and containers of the service ``key``, and returns the cluster state, limited to ``node`` if
+        given.
+
+        ``first_only`` matters only if reaching a node may start dnet-tui's temporary relay service there. Then only the
+        node of the healthiest replica is contacted.
+        """
         snapshot = self._cluster.snapshot
         if snapshot.is_manager and not snapshot.manager_problem:
             services = frozenset({key.id})
@@ -136,9 +141,12 @@ class Finder:
 
 
 async def needed_nodes(cluster: Cluster, names: Sequence[str], node: str, limit: float) -> frozenset[str] | None:
-    """Returns the IDs of the nodes to search for ``names``, given ``--node``. It may replace the cluster's interest.
+    """Returns the IDs of the nodes to contact in order to find the containers, tasks or services called ``names``.
 
-    ``None`` means all, as always if the relay service cannot start.
+    ``node`` is the value of ``--node``. The result is ``None`` for all nodes. It is narrowed only if contacting a node
+    may start dnet-tui's temporary relay service there, which should run on as few nodes as possible.
+
+    This may override an earlier ``cluster.watch`` call.
     """
     if not names or not starts_links(cluster):
         return None

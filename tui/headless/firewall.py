@@ -34,7 +34,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     chosen = [id for id in sorted(snapshot.nodes, key=name) if args.node in ("", id, name(id))]
     if not chosen:
         raise UsageError(f"unknown node {args.node}; see dnet-tui nodes")
-    # The ingress network's peers are the addresses of the data path.
+    # Read the ingress network, because its peer list holds the nodes' data path addresses.
     ready = [id for id, node in snapshot.nodes.items() if node.state == "ready"]
     probes = OneShotProbes(cluster.inside, snapshot.node_name)
     view = await read(cluster, ready, [one for one in snapshot.networks.values() if one.ingress], inside=probes)
@@ -50,9 +50,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             plain.record({**about, "read": is_read, "commands": [*lines]})
         else:
             firewall_text = (
-                f"{detected} detected" if detected else "nothing denies by default" if is_read else "rules not read"
+                f"{detected} detected" if detected else "no default-deny policy found" if is_read else "rules not read"
             )
-            # A comment is not one in every interactive shell, so it holds no syntax.
+            # Some interactive shells do not treat "#" as a comment, so the heading must contain no shell syntax.
             title = re.sub(r"[^\w.:-]", "_", name(id), flags=re.ASCII)
             heading = f"# on {title}, {snapshot.nodes[id].role}: {firewall_text}"
             plain.write("\n" * (id != chosen[0]) + "".join(f"{line}\n" for line in (heading, *lines)))
@@ -60,7 +60,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             plain.print_message(f"{name(id)}: not read: {text}")
     unplaced = [name(id) for id, own in addresses.items() if not own]
     for text in unplaced:
-        plain.print_message(f"{text}: its address is unknown, so no rule admits it")
+        plain.print_message(f"{text}: its address is unknown, so the rules do not allow its traffic")
     missing = inaccessible_nodes((probes.outcome(view.access[id]) for id in chosen if id in view.access), snapshot)
     plain.print_skipped(missing, args.json, cluster)
     is_guessed = not args.format and any(id not in view.nodes for id in chosen)
@@ -68,7 +68,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 def _addresses(view: NetworkState, node_id: str) -> list[str]:
-    """Returns a node's addresses: of its data path, as advertised, and as the managers see it."""
+    """Returns all IP addresses that a node uses for swarm traffic, without loopback addresses and ``0.0.0.0``.
+
+    These are its data path address, its advertised address, and the address from which the managers see it connect.
+    """
     node, addresses = view.snapshot.nodes[node_id], []
     manager = node.manager.address.rpartition(":")[0].strip("[]") if node.manager is not None else ""
     for text in dict.fromkeys((view.data_address(node_id), view.address(node_id), manager, node.address)):

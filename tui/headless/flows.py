@@ -24,7 +24,7 @@ _NEED = RequiredData(
     frozenset({Kind.CONTAINER}),
     everywhere=True,
 )
-#: Seconds to wait for the names of outside addresses.
+#: Seconds to wait for reverse DNS lookups of addresses outside the cluster.
 _DNS_TIMEOUT = 2.0
 _NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 
@@ -66,7 +66,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         )
     missing = [SkippedNode(snapshot.node_name(id), id, reason) for id, reason in traffic.missing]
     missing.sort(key=lambda one: one.node)
-    missing += [one for one in result.skipped if not one.node]  # a worker does not know the others
+    missing += [one for one in result.skipped if not one.node]  # a worker cannot list the other nodes
     plain.print_skipped(missing, args.json, cluster)
     return 3 if missing else 0
 

@@ -37,7 +37,8 @@ if TYPE_CHECKING:
     from backends.access.status import NodeAccessStatus
     from backends.change.stack.drift import StackDrift
 
-#: Up to this many running tasks, all are read to assess service health; above it, only those of degraded services.
+#: If at most this many tasks are running, all tasks are loaded to assess service health. Otherwise, only the tasks of
+#: services with missing replicas are loaded.
 _FEW_TASKS = 500
 #: A filter by state also includes stopped containers and past tasks.
 _STATES = re.compile(r"(?:^|\s)!?state!?=")
@@ -51,11 +52,11 @@ class ListCommand:
 
     table: TableSpec[Any]
     watched: frozenset[Kind]
-    """Object kinds to keep up to date. If ``ENGINE`` is included, each node's engine is connected too."""
+    """The kinds of Docker objects to fetch and keep up to date. ``Kind.ENGINE`` also connects to each node's engine."""
     kinds: frozenset[Kind] = _SWARM
     """Object kinds that must be loaded before printing, in addition to the kind that ``table`` lists."""
     everywhere: bool = False
-    """True to query each node's own engine."""
+    """True if the list needs data from every node's engine, as ``ps`` does; false if a manager has all the data."""
     current: Callable[[Any], bool] = lambda _: True
     """Predicate that selects the rows shown without ``--all``."""
 
@@ -122,7 +123,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise UsageError(f"{args.command} cannot filter by {listing(compared)}; use dnet-tui top for container metrics")
     need = command.need
     if filter.metrics:
-        # Counts depend on more kinds than the listed one.
+        # A filter on a count needs the counted objects to be loaded too.
         need = replace(need, kinds=need.kinds | command.table.depends)
         cluster.watch(Interest(kinds=command.watched | need.kinds))
     result = await settle(cluster, need, args.timeout)
@@ -164,7 +165,11 @@ async def _read_drift(cluster: Cluster, snapshot: Snapshot) -> dict[str, StackDr
 
 
 def _with_route(record: Record, status: NodeAccessStatus | None) -> Record:
-    """Adds to a node's record whether it is reached over SSH or the relay service, and the link's route."""
+    """Adds fields to a node's JSON record that say how dnet-tui is connected to that node.
+
+    ``reached_via`` is ``ssh``, or ``swarm`` for dnet-tui's temporary relay service. ``route`` is the network over which
+    the relay service reaches the node.
+    """
     if status is None or record["reached"] != "live":
         return {**record, "reached_via": "", "route": ""}
     route, how = str(status.relay.route or "") if status.relay else "", str(record["reached_how"])

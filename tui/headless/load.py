@@ -32,7 +32,7 @@ from tui.tables.top import TOP
 _NEED = RequiredData(
     frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}), everywhere=True
 )
-#: Minimum seconds between two tables.
+#: Minimum seconds between two updates with ``--follow``.
 _PAUSE = 1.0
 
 

@@ -9,8 +9,8 @@ from tui.options import COMMANDS, NOTES, OPTIONS, PURPOSE, VERSION, Option
 
 _ABOUT = (
     "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "
-    "cannot reach B. Start it on a manager; other nodes are reached over SSH or through the Swarm. With a COMMAND it "
-    "runs non-interactively, for scripts."
+    "cannot reach B. Start it on a manager; other nodes are reached over SSH or through a temporary swarm service "
+    "(the relay service). With a COMMAND it runs non-interactively, for scripts."
 )
 _VIA_SWARM = (
     "With --via-swarm, commands may also use a helper container, as with --allow-helper, and --timeout is "

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from backends.access.status import SshObstacle
     from backends.cluster_api import Cluster
 
-#: ANSI codes for the theme's tokens.
+#: ANSI codes for the style names of the UI's theme.
 _COLOURS = {"ok": "32", "chg": "36", "warn": "33", "err": "31", "muted": "2", "faint": "2", "bold": "1"}
 _END = "\x1b[0m"
 #: Maximum number of nodes named in one message; the JSON has all of them.
@@ -39,7 +39,10 @@ _GAP, _MAX_COLUMN_WIDTH = 3, 72
 
 @dataclass(frozen=True, slots=True)
 class SkippedNode:
-    """A node whose data is missing or stale. ``node`` and ``node_id`` are empty if even the node list is unknown."""
+    """A swarm node that a command could not get current data from, and the reason.
+
+    ``node`` and ``node_id`` are empty if the list of nodes itself could not be loaded.
+    """
 
     node: str
     node_id: str
@@ -57,8 +60,9 @@ class Style:
 
     @staticmethod
     def detect(environ: Mapping[str, str], *, no_color: bool = False, wide: bool = False) -> Style:
-        """Returns the style for stdout: colour on a terminal unless ``NO_COLOR`` is set, and no colour in a pipe or
-        file.
+        """Returns the colour and width settings for stdout.
+
+        Colour is used only on a terminal, and only if ``NO_COLOR`` is not set.
         """
         if not sys.stdout.isatty():
             return Style()
@@ -141,7 +145,10 @@ def can_ask() -> bool:
 
 
 async def prompt(question: str) -> str:
-    """Reads a line from the terminal without blocking the event loop, so that ctrl-c works and links stay up."""
+    """Prints ``question`` and reads a line from the terminal.
+
+    The event loop keeps running meanwhile, so that ctrl-c works and connections to nodes stay open.
+    """
     sys.stderr.write(clean(question))
     sys.stderr.flush()
     loop, typed = asyncio.get_running_loop(), asyncio.Event()
@@ -176,16 +183,20 @@ def print_skipped(nodes: Sequence[SkippedNode], as_json: bool, cluster: Cluster)
 
 
 def access_hint(cluster: Cluster, message: str) -> str:
-    """Returns how to reach the nodes that ``message`` names; empty unless SSH to one of them needs the user's help."""
+    """Returns advice on how to connect to the nodes whose names appear in the error ``message``.
+
+    The result is empty unless SSH to one of those nodes fails for a reason that the user must fix.
+    """
     return " ".join(_skipped_messages(_blocked_in(cluster, message), cluster))
 
 
 def explain_access(cluster: Cluster, error: BackendError) -> None:
-    """Rewrites an error that names nodes which SSH does not reach, so that it gives one cause for each, and the fix.
+    """If ``error`` mentions nodes that SSH cannot reach, edits it to give the root cause and the fix for each node.
 
-    The error of a node's last attempt need not be the missing step: without a key, accepting a host key is no help.
+    The last SSH error is not always the root cause. For example, it may be about an unknown host key, but accepting
+    that key would not help if the user has no private key to log in with.
     """
-    # The engine's message may name a service that is called like a node.
+    # Do not search an Engine API message for node names: it may mention a service with the same name as a node.
     nodes = _blocked_in(cluster, error.hint if isinstance(error, ApiError) else f"{error} {error.hint}")
     message, explained = str(error), False
     if len(nodes) == 1 and (obstacle := _obstacle(cluster, nodes[0].node_id)):
@@ -204,17 +215,22 @@ def _blocked_in(cluster: Cluster, message: str) -> list[SkippedNode]:
 
 
 def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster, *, fix_only: bool = False) -> list[str]:
-    """Returns one message for each reason, and one with the alternatives to SSH if it is in the way."""
+    """Returns messages that say why ``nodes`` could not be queried. Nodes with the same reason share a message.
+
+    If SSH is the cause, a final message suggests other ways to connect. With ``fix_only``, the messages give only the
+    fix and omit the reason.
+    """
     by_reason: dict[tuple[str, str], dict[str, None]] = {}
     blocked = False
     for node in nodes:
         obstacle, error = _obstacle(cluster, node.node_id), _ssh_error(cluster, node.node_id)
-        # If the login works, a command may need no engine, and skip the node for another reason.
+        # If SSH works and only the engine is unreachable, the command may have skipped the node for an unrelated
+        # reason, since some commands need no engine. Keep that reason.
         if obstacle and (
             obstacle.step != "engine" or not (node.reason and error) or str(error).rstrip(".") in node.reason
         ):
             blocked = True
-            # The fix of a prompt is to answer it, which a script cannot. The error says what to do instead.
+            # A script cannot answer a host key or password prompt, so use the SSH error's hint instead of that fix.
             if obstacle.step in _PROMPTS and error:
                 node = replace(node, reason=node.reason or obstacle.reason, hint=error.hint)
             else:
@@ -229,7 +245,8 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster, *, fix_onl
         if not link.refusal and not link.automatic:
             options = command_line("--via-swarm --confirm", link.confirmation) if link.confirmation else "--via-swarm"
             ways.append(
-                f"add {options}, which starts a temporary service with root rights on these nodes (before any --)"
+                f"add {options}, which starts a temporary service with root rights on these nodes "
+                '(options go before any "--" separator)'
             )
         if cluster.nodes.local:
             manager = cluster.snapshot.node_name(cluster.snapshot.node_id)
@@ -244,7 +261,10 @@ def _ssh_error(cluster: Cluster, node_id: str) -> BackendError | None:
 
 
 def _obstacle(cluster: Cluster, node_id: str) -> SshObstacle | None:
-    """Returns what keeps SSH from a node, unless the node is down or the relay service has taken over."""
+    """Returns the reason why dnet-tui cannot reach a node's engine over SSH, with a suggested fix.
+
+    Returns ``None`` if SSH works, the node is down, or dnet-tui uses its temporary relay service for the node instead.
+    """
     node = cluster.snapshot.nodes.get(node_id)
     if cluster.nodes is None or node is None or node.state != "ready":
         return None

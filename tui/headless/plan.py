@@ -107,7 +107,11 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
 
 
 async def _with_known_node(connection: ConnectedCluster, request: Request, limit: float) -> Request:
-    """Sets the node of a command on containers whose names are unique in the swarm, if a search could start links."""
+    """Returns ``request`` with its target node filled in, if the manager knows which node runs the named containers.
+
+    This avoids searching all nodes. It is done only if that search could start dnet-tui's temporary relay service on
+    nodes that SSH cannot reach.
+    """
     verb, cluster = verb_of(request), connection.cluster
     on_containers = verb.needs_target_node_only and any(kind is Kind.CONTAINER for kind, _ in named_objects(request))
     if request.node or verb.node is None or not on_containers or not starts_links(cluster):
@@ -118,7 +122,7 @@ async def _with_known_node(connection: ConnectedCluster, request: Request, limit
 
 
 async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:
-    """Waits for the data needed to pick a docker command's node, such as which node has container ``web``."""
+    """Waits for the data needed to decide which node a docker command runs on, such as where container ``web`` is."""
     verb, cluster = verb_of(request), connection.cluster
     need = RequiredData(frozenset({Kind.NODE}) if request.node else frozenset())
     snapshot = (await settle(cluster, need, limit)).snapshot
@@ -198,7 +202,10 @@ def _show(plan: Plan) -> None:
 
 
 def _purpose(step: ApiCall) -> str:
-    """Explains a request that only maintains a stack's history; empty for other requests."""
+    """Returns a remark for an API request that only stores or removes a revision in a stack's deploy history.
+
+    An example is ``(removes the old config NAME)``. The result is empty for all other requests.
+    """
     for effect in step.effects:
         if effect.housekeeping and step.method == "DELETE":
             return f"  (removes the old {effect.kind} {effect.name})"
@@ -212,7 +219,10 @@ def is_for_stack(plan: Plan) -> bool:
 
 
 def file_report(plan: Plan) -> list[str]:
-    """Returns the notes and the variables' origins, for a stack command whose full plan is not shown."""
+    """Returns remarks about a stack's Compose file, to print if a command such as ``deploy`` shows no full preview.
+
+    The lines include the keys that were translated or have no effect in Swarm, and where each variable was set.
+    """
     origins = ", ".join(f"{variable.name} ({variable.origin})" for variable in plan.variables)
     return [*_notes(plan), *(note.text for note in plan.file_notes), *([f"variables: {origins}"] if origins else [])]
 

@@ -43,7 +43,7 @@ _Command = Callable[[ConnectedCluster, Arguments], Awaitable[int]]
 _BY_SIGNAL = 128
 #: Exit code after a closed pipe, like that of ``yes`` in ``yes | head``.
 _PIPE = _BY_SIGNAL + int(signal.SIGPIPE)
-#: Kinds that commands other than lists watch.
+#: The kinds of Docker objects that each subcommand loads. List commands such as ``ps`` declare theirs in ``lists.py``.
 _KINDS = {
     **dict.fromkeys(("top", "stats"), frozenset({Kind.CONTAINER, Kind.TASK})),
     **dict.fromkeys(("flows", "capture"), frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK})),
@@ -60,7 +60,7 @@ _KINDS = {
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 #: Sub-commands that a read-only session refuses, except with ``--plan``.
 _CHANGING = ("exec", "run", "do", "forward", *STACK_COMMANDS)
-#: Sub-commands that use the user's files, including the configured guards and the journal.
+#: Sub-commands that use the user's files, such as the configuration with its safeguards, and the journal.
 _WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "record", "snapshot", "config")
 
 
@@ -115,7 +115,8 @@ def _flush_stdout() -> None:
 async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[int]) -> int:
     """Runs ``work``, and cancels it on SIGINT, SIGTERM or SIGHUP so that it can clean up.
 
-    SIGTERM and SIGHUP first give a half-sent change, such as a ``stack deploy``, some time to finish.
+    If a multi-step change such as ``stack deploy`` is in progress, SIGTERM and SIGHUP first give it some time to
+    finish. The number of each signal received is appended to ``caught``.
     """
     task = asyncio.ensure_future(work)
     finishing: list[asyncio.Task[None]] = []
@@ -222,7 +223,10 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
 
 
 def _names_its_targets(args: Arguments) -> bool:
-    """Returns whether a subcommand may need only some nodes. ``settle`` then contacts those."""
+    """Returns whether a subcommand acts on specific objects, as ``exec web`` does, and so may not need all nodes.
+
+    For such a command, dnet-tui can connect to each node on demand instead of to all nodes at startup.
+    """
     if args.command == "exec" and args.nodes:
         return bool(args.node)
     return args.command in ("exec", "run", "cp", "forward", "plan", "do", "stats", "capture", *STACK_COMMANDS)

@@ -1,4 +1,7 @@
-"""``dnet-tui recover``: lists interrupted multi-step operations, and finishes, undoes or discards one."""
+"""``dnet-tui recover``: handles multi-step changes, such as a stack deploy, that were interrupted halfway.
+
+It lists them, or finishes, undoes or discards one of them.
+"""
 
 from __future__ import annotations
 

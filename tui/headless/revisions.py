@@ -1,4 +1,4 @@
-"""``dnet-tui revisions``: lists a stack's revisions, or prints the difference between two."""
+"""``dnet-tui revisions``: lists the stored versions (revisions) of a stack, or compares two of them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tui.text.ago import age, stamp
 from tui.text.clean import clean
 from tui.text.span import Line
 
-#: Exit code of a list in which a revision cannot be read.
+#: Exit code if one of the listed revisions cannot be read.
 _PARTIAL = 3
 _TITLES = ("REVISION", "CURRENT", "STATUS", "AGE", "BY", "CHANGES")
 _TONES: dict[str, str] = {RevisionStatus.FAILED: "err", RevisionStatus.UNCONFIRMED: "warn"}
@@ -76,7 +76,10 @@ def _readable(state: StackState, number: str) -> Revision:
 
 
 def _compare(state: StackState, revisions: Sequence[Revision], as_json: bool) -> None:
-    """Prints what changed from the first revision to the second, or to the running services."""
+    """Prints the differences between two stored versions (revisions) of a stack.
+
+    If ``revisions`` has only one entry, that revision is compared with the running services.
+    """
     old, new = revisions[0], revisions[1] if revisions[1:] else None
     changes = differences(old.data.services, state.specs if new is None else new.data.services)
     target = "the running services" if new is None else f"revision {new.number}"
@@ -114,7 +117,7 @@ def _show_table(state: StackState, style: plain.Style) -> None:
 
 
 def _summary(stack: str, revision: Revision, changes: _Changes | None) -> str:
-    """Describes a revision in one line: ``deploy: changed web (image, env MODE); created cache``."""
+    """Summarises what one deploy of a stack changed: ``deploy: changed web (image, env MODE); created cache``."""
     if revision.problem:
         return f"cannot be read: {revision.problem}"
     action = redacted_text(revision.data.action) or "-"

@@ -18,7 +18,7 @@ from tui.config import Settings
 from tui.headless.plain import SkippedNode, Style
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})
-#: Kinds whose rows depend on tasks, which a node that is down does not report.
+#: Object kinds whose output depends on task states, which may be outdated for a node that is down.
 _OF_TASKS = frozenset({Kind.SERVICE, Kind.TASK})
 _NOT_LIVE = _GONE | {LinkState.STALE}
 
@@ -32,9 +32,9 @@ class RequiredData:
     required: frozenset[Kind] = frozenset()
     """Object kinds that must load, or the command fails."""
     everywhere: bool = False
-    """True to query each node's own engine; false if the managers have all the data."""
+    """True if data is needed from every node's engine, such as its containers; false if a manager has all the data."""
     only: frozenset[str] | None = None
-    """If set, ``everywhere`` applies only to the nodes with these IDs."""
+    """If set, ``everywhere`` queries only the nodes with these IDs instead of all nodes."""
     services: frozenset[str] = frozenset()
     """IDs of the services whose tasks must be loaded."""
 
@@ -44,7 +44,7 @@ class RequiredData:
 
 @dataclass(frozen=True, slots=True)
 class SettleProgress:
-    """Tells which cluster data a dnet-tui subcommand, such as ``dnet-tui top``, is still waiting for."""
+    """The cluster data that a subcommand, such as ``dnet-tui top``, is still waiting for."""
 
     failed: BackendError | None = None
     """Set if an error prevents the data from loading."""
@@ -99,7 +99,7 @@ def _manager_hint(snapshot: Snapshot) -> str:
 def _listed(snapshot: Snapshot, kind: Kind, node_id: str) -> bool:
     if kind in LOCAL_KINDS:
         return (kind, node_id) in snapshot.listed_on
-    # Without a reachable manager, or a leader, there is no use in waiting for swarm objects.
+    # Without a reachable manager or a leader, there is no point in waiting for swarm objects.
     return kind in snapshot.listed or bool(snapshot.manager_problem)
 
 
@@ -199,7 +199,10 @@ async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> boo
 
 
 def starting_links(cluster: Cluster) -> frozenset[str]:
-    """Returns the IDs of the nodes whose relay service is starting. Their engines may still count as unreachable."""
+    """Returns the IDs of the nodes on which dnet-tui's relay service (its fallback for SSH) is still starting.
+
+    These nodes may be marked unreachable for now, but are worth waiting for.
+    """
     nodes = cluster.nodes
     if nodes is None:
         return frozenset()
@@ -208,14 +211,20 @@ def starting_links(cluster: Cluster) -> frozenset[str]:
 
 
 def starts_links(cluster: Cluster) -> bool:
-    """Returns whether contacting a node may start the relay service on it, so that only needed nodes should be."""
+    """Returns whether dnet-tui automatically starts its relay service for a node that SSH cannot reach.
+
+    That is a temporary swarm service with root access, so callers should then contact only the nodes that they need.
+    """
     return cluster.nodes is not None and cluster.nodes.swarm_link.automatic
 
 
 async def contact(cluster: Cluster, only: frozenset[str] | None) -> None:
-    """Contacts these nodes, or all, without waiting for their data."""
+    """Starts connecting to the nodes with the IDs in ``only``, or to all nodes if ``only`` is ``None``.
+
+    Does not wait for their data to load.
+    """
     if cluster.nodes is None or not starts_links(cluster):
-        return  # ``watch`` has contacted all nodes
+        return  # ``cluster.watch`` has already started connecting to all nodes
     if only is None:
         cluster.nodes.connect_all()
     for node_id in sorted((only or frozenset()) - cluster.snapshot.links.keys()):
@@ -258,7 +267,10 @@ def _timeout_message(snapshot: Snapshot, progress: SettleProgress, limit: float)
 
 
 async def manager_snapshot(cluster: Cluster, limit: float) -> Snapshot:
-    """Loads the tasks and the primary engine's containers, which is all that ``details.needed_nodes`` reads."""
+    """Loads and returns the swarm's nodes, services and tasks, and the containers of the directly connected engine.
+
+    No other node is queried. This data is enough to work out which other nodes a command must contact.
+    """
     need = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}))
     cluster.watch(Interest(kinds=need.kinds))
     return (await settle(cluster, need, limit)).snapshot

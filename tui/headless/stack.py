@@ -1,4 +1,7 @@
-"""``dnet-tui deploy`` and the other commands that change a whole stack. They run as ``plan`` and ``do`` run theirs."""
+"""``dnet-tui deploy`` and the other subcommands that change a whole stack, such as ``rollback`` and ``stop``.
+
+They reuse the code of ``dnet-tui plan`` to preview the change, and of ``dnet-tui do`` to apply it.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,10 @@ from tui.headless.settle import ConnectedCluster
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs the command, or with ``--plan`` previews it. Raises ``UsageError`` and ``BackendError``."""
+    """Runs a stack subcommand such as ``deploy``, or only previews it with ``--plan``. Returns the exit code.
+
+    Raises ``UsageError`` and ``BackendError``.
+    """
     end_of_flags = ["--"] * any(word.startswith("-") for word in args.positionals)
     words = (OWN_PROGRAM, args.command, *args.stack_flags, *end_of_flags, *args.positionals)
     return await (plan.run if args.plan else do.run)(connection, replace(args, positionals=words))

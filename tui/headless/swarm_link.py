@@ -1,4 +1,8 @@
-"""The relay service in scripts: the consent to it, and what is printed and journaled when it starts and ends."""
+"""Handles ``--via-swarm`` for the non-interactive subcommands.
+
+That option lets dnet-tui start its relay service, a temporary swarm service that gives it root access to nodes that SSH
+cannot reach. This module gets the user's consent, and reports and logs when the service starts and ends.
+"""
 
 from __future__ import annotations
 
@@ -24,21 +28,24 @@ from tui.options import StartOptions, UsageError
 from tui.start.swarm_link import journal_problem, journal_recorder, production_names, relay_policy
 
 _WHAT = "a temporary service with root rights"
-#: Seconds over which nodes are gathered for one notice: SSH fails on each at a slightly different time.
+#: Seconds to delay the "starting" message, so that it can name all nodes: SSH fails on each at a different time.
 _GATHER = 0.25
 
 
 async def script_policy(
     options: StartOptions, config: Settings, spec: EndpointSpec, args: Arguments, snapshot: Callable[[], Snapshot]
 ) -> RelayPolicy:
-    """Returns what the relay service may do for a command, and adjusts ``args`` if the link may start.
+    """Decides whether a subcommand may start the relay service, a temporary swarm service to reach nodes without SSH.
 
-    Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed, and ``BackendError`` if it cannot be
-    recorded.
+    If so, the default timeout in ``args`` is raised, since the service takes time to start. ``args.confirm`` may be
+    changed too, to skip a ``--confirm`` that was meant for ``--via-swarm``.
+
+    Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed, and ``BackendError`` if dnet-tui's log of
+    changes cannot be written.
     """
     if args.command == "record":
         if options.via_swarm:
-            raise UsageError("record only reads the cluster, and the relay service creates a service; omit --via-swarm")
+            raise UsageError("record only reads the cluster, so it cannot start the relay service; omit --via-swarm")
         return RelayPolicy(mode=ViaSwarm.NEVER, refusal="The recorder never starts the relay service.")
     decide = functools.partial(
         relay_policy,
@@ -55,7 +62,7 @@ async def script_policy(
         if options.via_swarm and not confirmed:
             await _confirm_by_name(names, args)
         policy = decide(confirmed=confirmed or options.via_swarm)
-        # The command itself may need another word.
+        # The command itself may need its own --confirm value; use the last one that is not the context's name.
         args.confirm = next((word for word in reversed(args.confirmations) if word not in names), args.confirm)
     path = Path(folders.state(), "journal.jsonl")
     if policy.mode is ViaSwarm.ALWAYS and not await _journal_allows(path, args, requested=options.via_swarm):
@@ -67,20 +74,27 @@ async def script_policy(
 
 
 async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
-    """Asks for one of the context's ``names``. Raises ``UsageError`` unless the user types it."""
+    """Makes the user confirm ``--via-swarm`` in production by typing the docker context's name.
+
+    Any of ``names`` is accepted. Raises ``UsageError`` if the user types something else or there is no terminal.
+    """
     if not plain.can_ask():
         also = " too" if args.confirm else ""
         raise UsageError(
             f"--via-swarm: this context is marked production; it needs {command_line('--confirm', names[0])}{also}"
         )
-    plain.note(f"--via-swarm starts {_WHAT} on each needed node that SSH does not reach.")
+    plain.note(f"--via-swarm starts {_WHAT} on each needed node that SSH cannot reach.")
     plain.note("It bypasses their SSH rules and login records.")
     if await plain.prompt(f"This context is marked production. Type {names[0]}: ") not in names:
         raise UsageError("cancelled; nothing was started")
 
 
 async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bool:
-    """Returns whether the link can be recorded, or the user does without. Raises ``BackendError`` if ``requested``."""
+    """Checks that dnet-tui's log of changes (the journal) is writable before the temporary relay service starts.
+
+    Returns ``True`` if it is, or if the user agrees to continue without logging. Otherwise raises ``BackendError`` if
+    the user passed ``--via-swarm`` (``requested``), and returns ``False`` if not.
+    """
     problem = journal_problem(path)
     if not problem or args.without_journal:
         return True
@@ -116,7 +130,7 @@ def _recorder(
         elif record.action == "end":
             say_started()
         if record.problem:
-            say(f"the relay service may have left something: {record.problem}")
+            say(f"the relay service may not have been fully removed: {record.problem}")
         write(record)
 
     return record

@@ -57,7 +57,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     except NotFound as error:
         error.hint = plain.access_hint(cluster, error.hint) or error.hint
         plain.print_error(error)
-        return 3 if error.hint else 2  # a hint means that it may exist on a node that was not searched
+        return 3 if error.hint else 2  # with a hint, the object may exist on a node that was not searched
     except BackendError as error:
         plain.print_error(error)
         return 3
@@ -70,7 +70,11 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _load(cluster: Cluster, sources: Sequence[str], to: str, limit: float) -> Settled:
-    """Loads the swarm's objects and, only if an end may be one, the standalone containers of every node."""
+    """Loads the cluster data needed to resolve a trace's source and destination.
+
+    Containers are loaded from all nodes only if the source or destination is not a known service, task or node, since
+    it may then be a standalone container.
+    """
     result, parsed = await settle(cluster, _NEED, limit), parse_endpoint(to)
     snapshot, (name, port, protocol) = result.snapshot, ("", 0, "") if isinstance(parsed, str) else parsed
     has_source = all(matches(snapshot, one, _SWARM_WIDE) for one in sources)
@@ -84,7 +88,7 @@ async def _load(cluster: Cluster, sources: Sequence[str], to: str, limit: float)
     everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
     cluster.watch(Interest(kinds=everywhere.kinds))
     if has_source and not starts_links(cluster) and (keys or is_url(to) or is_address(name) or named(snapshot, name)):
-        # These can be traced without the containers, so an engine that hangs must not delay them for long.
+        # This destination can be traced without the container lists, so wait only briefly for an engine that hangs.
         with contextlib.suppress(TimedOut):
             return await settle(cluster, everywhere, min(limit, _OPTIONAL_WAIT))
     return await settle(cluster, everywhere, limit)

@@ -35,7 +35,7 @@ _RESTART = (
 
 
 def node_id(view: FormView) -> str:
-    """Returns the ID of the node chosen in the form; empty if none is, which means the connected engine."""
+    """Returns the ID of the node chosen in the form. An empty result means the engine that dnet-tui is connected to."""
     node = find_node(view.ctx.snapshot, view.text("node")) if view.text("node") else None
     return node.id if node is not None else ""
 
@@ -45,7 +45,7 @@ def _node(view: FormView) -> Node | None:
 
 
 def _nodes(view: FormView) -> dict[str, str]:
-    """Maps every node's ID to why it cannot be reached, such as ``it is down``, or to ``""`` if it can."""
+    """Maps each node's ID to the reason why the node is unavailable, such as ``it is down``; ``""`` if available."""
     snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
     return {node.id: skip_reason(node, snapshot) for node in nodes}
@@ -102,7 +102,7 @@ def node_below(view: FormView) -> Line | None:
 
 
 def node_offer(view: FormView) -> FieldOffer | None:
-    """Suggests another node for a new container if a port it publishes is taken on the node chosen in the form."""
+    """Suggests another node for the new container, if a port to be published is already in use on the chosen node."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
     return FieldOffer.first_of(one.text for one in node_list(view, "") if "in use" not in one.detail)

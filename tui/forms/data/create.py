@@ -23,7 +23,7 @@ from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView,
 from tui.text.ago import size
 from tui.text.span import BLANK, Line, line
 
-#: Side panel text.
+#: The paragraphs that the form's side panel shows for a config and for a secret.
 _ABOUT = {
     "config": (
         "Mounted in a service's containers as a file, at /NAME by default.",

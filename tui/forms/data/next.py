@@ -1,6 +1,6 @@
-"""Form that replaces a config or secret, since Docker cannot edit them in place.
+"""Form that replaces a config or secret with a new version, since Docker cannot edit either in place.
 
-It creates a new one with the new content, and updates the services that use the old one.
+The form creates a config or secret with the new content, then updates the services that use the old version.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from tui.text.ago import plural
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
 
-#: Maximum number of changed lines shown.
+#: Maximum number of changed lines in the side panel's diff.
 _MAX_DIFF_LINES = 8
 _SERVICES = Flag("service", types.STRING, "Services to update to the new version", Section.BASIC, repeatable=True)
 
@@ -44,7 +44,7 @@ class Stored:
     name: str
     stack: str
     by_service: Mapping[str, list[dict[str, Any]]]
-    """Each service's references to the config or secret."""
+    """Maps a service's name to the entries of its spec (under ``Configs`` or ``Secrets``) that mount this object."""
 
 
 def _stored(view: FormView) -> Stored:
@@ -112,7 +112,7 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
     for name in chosen:
         places = ", ".join(str(nested(one, "File", "Name")) for one in stored.by_service.get(name, ()))
         rows.append(heading(name, quiet(plural(_tasks(view, name), "task")), cells))
-        rows += wrapped(f"{places}, as before", cells, indent=2)
+        rows += wrapped(f"{places} (same path)", cells, indent=2)
     if not chosen:
         rows += wrapped(f"No service {'is updated' if stored.by_service else 'uses it'}.", cells)
     steps = [f"create {new}", *(f"update {name}" for name in chosen), f"ask before removing {stored.name}"]

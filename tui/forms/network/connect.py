@@ -186,7 +186,7 @@ def _priority(view: FormView) -> int:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Renders the side panel: the container's networks after connecting."""
+    """Renders the form's side panel, which lists the networks that the container will be on once it is connected."""
     network, container = network_of(view), container_of(view)
     if network is None or container is None:
         return wrapped("Choose a network and a container to see the result.", cells)
@@ -204,9 +204,9 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def seen_from_node(view: FormView) -> Snapshot:
-    """Returns the cluster state as seen from the node that runs the container chosen in the form.
+    """Returns the cluster state in which to look up the names typed in the form, based on the chosen container's node.
 
-    This matters because a name such as ``bridge`` means a different network on each node.
+    The node matters because a name such as ``bridge`` means a different network on each node.
     """
     extra = view.fetched.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot

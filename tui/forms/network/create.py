@@ -19,7 +19,7 @@ from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView,
 
 #: The flags that select the kind of network; a form for one particular kind hides them.
 KIND_FLAGS = frozenset({"driver", "ingress", "attachable", "internal", "scope", "config-only", "config-from"})
-#: Extra fields that are written as ``--opt KEY=VALUE``.
+#: Maps each form field that is sent as ``--opt KEY=VALUE`` to its ``KEY``.
 KEYS = {"encrypted": ENCRYPTED, "mtu": MTU, "parent": PARENT}
 EXTRA = (
     Flag("node", types.STRING, "Node to create it on; overlays exist on all nodes", Section.BASIC),
@@ -74,7 +74,7 @@ FIELDS = {
     ),
     "ingress": FieldSpec("Routing mesh", "Carries published ports to every node; a swarm has one."),
     "scope": FieldSpec(
-        extra_help="Scope swarm lets services use a macvlan or ipvlan; each node needs a config-only network."
+        extra_help="With swarm scope, services can use a macvlan or ipvlan; each node needs a config-only network."
     ),
 }
 
@@ -111,7 +111,10 @@ def from_flags(values: Values) -> Values:
 
 
 def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
-    """Points an error at the right form field: for example, at ``mtu``, although the MTU is sent as ``--opt``."""
+    """Moves an error about ``--opt`` to the form field that the value came from.
+
+    For example, the MTU is sent as an ``--opt`` value, but an error about the MTU belongs at the ``mtu`` field.
+    """
     if finding.flag != "opt":
         return finding
     name = next((field for field, key in KEYS.items() if key == finding.key), "")

@@ -28,7 +28,7 @@ from tui.text.symbols import gauge, sym
 
 #: Maximum number of subnets shown.
 _MAX_SUBNETS = 13
-#: Overhead of each packet in bytes: VXLAN, and ESP on top of it.
+#: Bytes added to each packet by VXLAN, and additionally by ESP on an encrypted overlay.
 VXLAN_BYTES, ESP_BYTES = 50, 30
 
 
@@ -82,7 +82,7 @@ def node_id(view: FormView) -> str:
 def nodes(view: FormView) -> Sequence[Candidate]:
     """Returns the choices for the form's node field.
 
-    The node that dnet-tui was started on comes first, then all other nodes whose engine is connected.
+    The node of the engine that dnet-tui is connected to comes first, then the other nodes that are currently reachable.
     """
     snapshot = view.ctx.snapshot
     own = snapshot.nodes.get(snapshot.node_id)
@@ -443,7 +443,10 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
-    """Returns one row per subnet in use, with a label such as ``bridge, 3 nodes`` if several nodes have it."""
+    """Returns a (subnet, label, details) row for each subnet in use.
+
+    The same subnet and network name on several nodes is one row, with a label such as ``bridge, 3 nodes``.
+    """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}
     for entry in taken:

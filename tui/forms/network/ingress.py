@@ -15,7 +15,7 @@ from tui.forms.network import create
 from tui.forms.spec import FormData, FormView, TargetEngine, Values
 from tui.forms.values import values_of
 
-#: Fixed values that make it an ingress network.
+#: Flag values that are always sent, because they make the new network an ingress network.
 _INGRESS_VALUES = {"driver": ("overlay",), "ingress": ("true",)}
 _EXTRA = tuple(flag for flag in create.EXTRA if flag.name in ("encrypted", "mtu"))
 _FIELDS = {*NetworkCreate.flags, "NETWORK", "encrypted", "mtu"} - create.KIND_FLAGS
@@ -33,7 +33,7 @@ async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     values = {name: texts for name, texts in values_of(SPEC, request).items() if name not in SPEC.hidden}
     first = [str(subnet[1]) for subnet in map(read, values.get("subnet", ())) if subnet is not None]
     if list(values.get("gateway", ())) == first:
-        del values["gateway"]  # so that it follows a changed subnet
+        del values["gateway"]  # Docker then derives the gateway from the subnet, even if the user changes that
     note = (
         f"These services restart twice, and their ports are unpublished in between: {listing(names, 8)}."
         if names
@@ -43,7 +43,7 @@ async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def _without_old(view: FormView) -> Snapshot:
-    """Returns the snapshot as it would be without the current ingress network."""
+    """Returns the cluster state without the current ingress network, so that the new one does not conflict with it."""
     snapshot = view.ctx.snapshot
     old = ingress_of(snapshot)
     return after_remove(NetworkRemove(names=(old.id,)), snapshot) if old is not None else snapshot

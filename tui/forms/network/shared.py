@@ -37,7 +37,7 @@ from tui.forms.network import create, facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, TargetEngine, Values, cached
 from tui.text.span import BLANK, Line
 
-#: Prefix of the per-node field names, and the value that excludes a node.
+#: The prefix of the per-node field names (``on-worker-1``), and the text that the user types there to skip the node.
 _NODE_PREFIX, _EXCLUDE = "on-", "none"
 _EXTRA = (
     Flag("kind", types.STRING, "Driver", Section.BASIC, default="macvlan", choices=LAN_DRIVERS),
@@ -203,7 +203,7 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    # Gateway and range are validated here, because their subnet may be the default rather than a typed one.
+    # Leave out the gateway and range. ``_checks`` validates them instead, since the user may not have typed a subnet.
     flags = {name: texts for name, texts in values.items() if name not in ("gateway", "ip-range")}
     return {**flags, "config-only": ("true",)}
 

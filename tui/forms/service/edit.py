@@ -35,7 +35,7 @@ from tui.text.ago import cpu, duration, size
 from tui.text.fit import fit_image
 from tui.text.span import Line, line
 
-#: Width of an image in the list of changes.
+#: Maximum width of an image reference in the side panel's list of changes.
 _IMAGE = 28
 #: Maximum number of changes listed.
 _MAX_CHANGES = 9
@@ -306,7 +306,10 @@ async def _fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def original_of(stored: StoredService) -> Original:
-    """Returns the initial values of a service's edit form. The user's edits are found by comparing with them."""
+    """Returns a service's settings as the initial values of its edit form.
+
+    The form later compares its fields with these values to find out what the user changed.
+    """
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     note = (
         "Only your changes are applied; all other settings are kept, including those without a field.\n"
@@ -332,7 +335,7 @@ async def _fetch_original(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def key_of(request: Request, snapshot: Snapshot) -> Key | None:
-    """Returns the key of the service that a ``service update`` request names, if it exists."""
+    """Returns the key (kind and ID) of the service named in a ``service update`` command; ``None`` if not found."""
     service = find_service(snapshot, request.name) if isinstance(request, ServiceUpdate) else None
     return service.key if service is not None else None
 

@@ -83,7 +83,10 @@ def image_below(view: FormView) -> Line | None:
 
 
 def image_on(view: FormView, node_id: str) -> str:
-    """Returns ``has the image`` or ``pulls the image`` for a node and the form's image; empty if that is unknown."""
+    """Describes whether a node already has the image entered in the form: ``has the image`` or ``pulls the image``.
+
+    Returns an empty string if the node's images are unknown.
+    """
     have, checked = nodes_with_image(view)
     return "has the image" if node_id in have else "pulls the image" if node_id in checked else ""
 

@@ -24,7 +24,7 @@ from tui.text.symbols import sym
 #: Maximum number of containers listed.
 _MAX_CONTAINERS = 6
 _LIVE_RESTORE_OFF = 'remove "live-restore" from /etc/docker/daemon.json, then systemctl reload docker'
-#: Ranges searched for a pool that avoids the machine's networks, each with the pool's prefix length.
+#: Private ranges in which to look for an unused address pool, each with the prefix length of the pool to suggest.
 POOLS = (("10.0.0.0/8", 12), ("172.16.0.0/12", 14), ("192.168.0.0/16", 18))
 
 
@@ -68,7 +68,7 @@ def _data_port(view: FormView) -> int:
 
 
 def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns the IP addresses of the engine's host as completions, the best one to advertise first."""
+    """Returns the IP addresses of the engine's host as completions, the best ``--advertise-addr`` first."""
     return tuple(
         Candidate(address.text, f"{address.interface}, /{address.prefix}, mtu {address.mtu or '?'}: {address.note}")
         for address in machine(view).addresses
@@ -170,9 +170,9 @@ def free_pools(view: FormView) -> tuple[str, ...]:
 
 
 def overlapped(view: FormView) -> str:
-    """Describes the first subnet in use that overlaps one of the form's address pools; empty if none does.
+    """Checks whether the form's ``--default-addr-pool`` overlaps a subnet that is already in use on the host.
 
-    The text gives the subnet and what uses it.
+    Returns the first such subnet and what uses it, separated by a comma, or ``""`` if nothing overlaps.
     """
     used = subnets.used_subnets(view.snapshot, view.fetched.routes)
     for text in pools(view):

@@ -16,7 +16,7 @@ from backends.model import Key
 from tui.forms.spec import FieldSpec, FormData, FormSpec
 from tui.forms.swarm import facts
 
-#: Fields that ``swarm update`` has too.
+#: Fields shared with the ``swarm update`` form.
 SETTINGS = {
     "autolock": FieldSpec(
         extra_help="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
@@ -75,7 +75,7 @@ FIELDS = {
 }
 
 
-#: A documentation address (RFC 5737) whose route is the default route. Nothing is sent there.
+#: An address reserved for documentation (RFC 5737), used to look up the default route. Nothing is sent to it.
 _OUTSIDE = "192.0.2.1"
 
 
@@ -84,7 +84,7 @@ async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     routes = await cluster.routes.fetch(force=True)
     node_id = cluster.snapshot.node_id
     host_facts = await _facts(cluster)
-    # If the uplink has several addresses, the kernel's source address comes first.
+    # Suggest first the address that the kernel uses as the source on the default route.
     uplink = host_facts.uplink if host_facts is not None else ""
     addresses = tuple(
         sorted(addresses_of(routes.machine(node_id)), key=lambda one: one.text != uplink or one.local_only)

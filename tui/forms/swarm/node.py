@@ -160,14 +160,14 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
         return []
     moved = [one for one in drain([node], view.snapshot).moved if not one.stop_only]
     if not moved:
-        return [(("Drained", "strong bold"),), quiet("no tasks to move")]
-    out: list[Line] = [heading("Drained", quiet(plural(sum(len(one.tasks) for one in moved), "task")), cells)]
+        return [(("If drained", "strong bold"),), quiet("no tasks to move")]
+    out: list[Line] = [heading("If drained", quiet(plural(sum(len(one.tasks) for one in moved), "task")), cells)]
     for move in moved[:8]:
         to = listing(move.destinations, 2) or move.pending_reason or "no suitable node"
         style = "" if move.destinations else "err"
         out.append(cut_line(line(*fit(((move.service.name, style),), 18, truncate="m"), (f" {to}", "muted")), cells))
         if move.volumes:
-            out += wrapped(f"{listing(move.volumes, 2)} stays behind", cells, indent=2)
+            out += wrapped(f"data in {listing(move.volumes, 2)} stays on this node", cells, indent=2)
     return out
 
 

@@ -1,1 +1,1 @@
-"""The commands for scripts that run a program in the cluster: ``exec`` and ``run``."""
+"""``dnet-tui exec`` and ``dnet-tui run``, the subcommands that run a program in a container or on a node."""

@@ -99,9 +99,9 @@ def _title(finder: Finder, container: Container) -> str:
 
 
 async def attach(session: ExecSession, exec_request: ExecRequest, name: str, *, outlives: bool = True) -> int:
-    """Connects a command to the standard streams, and returns its exit code.
+    """Connects a command running in a container to dnet-tui's stdin, stdout and stderr. Returns its exit code.
 
-    ``outlives`` says whether the command keeps running if dnet-tui is interrupted.
+    If ``outlives`` is true and dnet-tui is interrupted, warns that the command may still be running in the container.
     """
     if exec_request.tty and exec_request.stdin:
         ending = await hand_over(session)
@@ -115,7 +115,7 @@ async def attach(session: ExecSession, exec_request: ExecRequest, name: str, *, 
         await _pump(session, exec_request.stdin)
         return await _exit_code(session, name)
     except asyncio.CancelledError:
-        if outlives:  # engines send no signal when a connection without a terminal ends
+        if outlives:  # without a TTY, Docker does not signal the command when the client disconnects
             plain.print_message(f"{name}: interrupted; {' '.join(session.command)} may still be running there")
         raise
 

@@ -81,9 +81,10 @@ def report(
     *,
     stopped: bool,
 ) -> int:
-    """Prints the results, with identical output only once, and returns the exit code.
+    """Prints the results of a command that ran on several replicas or nodes, and returns the exit code.
 
-    With ``stopped``, raises ``CancelledError`` after printing.
+    Identical output is printed only once. ``stopped`` means that the user interrupted the run; ``CancelledError`` is
+    then raised after printing.
     """
     groups = grouped(results)
     if args.json:

@@ -22,7 +22,10 @@ _KINDS = frozenset({Kind.NODE, Kind.SERVICE})
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Returns the command's exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``dnet-tui run``: starts a temporary copy of a service, runs a command in it, and removes the copy.
+
+    Returns the command's exit code. Raises ``UsageError`` and ``BackendError``.
+    """
     cluster, request = connection.cluster, build_request(args)
     snapshot = (await settle(cluster, RequiredData(_KINDS, _KINDS), args.timeout)).snapshot
     service = resolve_name(snapshot, args.target, (Kind.SERVICE,))
@@ -31,7 +34,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if not await _confirmed(copy, changer, args, connection.production):
         plain.print_message("cancelled; nothing was sent")
         return USAGE_ERROR
-    await cluster.engine_at(copy.node_id)  # a copy on a node that cannot be reached would be of no use
+    await cluster.engine_at(copy.node_id)  # fail before creating the copy if its node is unreachable
     try:
         await copy.start(request, _show_progress)
         session = await copy.open(request)
@@ -63,14 +66,17 @@ async def _confirmed(copy: OneOff, changer: Changer, args: Arguments, production
 
 
 def _show_progress(text: str) -> None:
-    """Prints ``text`` only on a terminal: in a script, stderr belongs to the command."""
+    """Prints progress to stderr, but only on a terminal, so that a script gets only the command's own stderr."""
     if plain.can_ask():
         with contextlib.suppress(OSError):
             plain.note(text)
 
 
 async def _remove(copy: OneOff) -> None:
-    """Removes the copy. A failure is printed, and does not replace the command's exit code."""
+    """Removes the temporary copy of the service in which the user's command ran.
+
+    An error is printed instead of raised, so that dnet-tui still exits with the exit code of the user's command.
+    """
     try:
         await copy.clean_up()
     except BackendError as error:

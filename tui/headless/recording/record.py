@@ -1,4 +1,7 @@
-"""``dnet-tui record``: records the cluster until it is stopped, and reports on stderr what it cannot reach."""
+"""``dnet-tui record``: saves the cluster's state, events and metrics to disk until stopped, for later replay.
+
+Lost connections to nodes are reported on stderr.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from tui.headless.settle import ConnectedCluster, RequiredData, skipped_nodes
 from tui.options import UsageError
 from tui.text.ago import plural
 
-#: Seconds between checks of the links.
+#: Seconds between checks of the connections to the engine and the nodes.
 _CHECK_INTERVAL = 1.0
 _EVERYWHERE = RequiredData(frozenset({Kind.CONTAINER}), everywhere=True)
 
@@ -64,7 +67,10 @@ async def run(connection: ConnectedCluster, _: Arguments) -> int:
 
 
 async def _report_links(cluster: Cluster, started: asyncio.Event) -> None:
-    """Says when the engine or a node is lost, and when it is back. Raises an error if the user has no access."""
+    """Prints a message whenever the connection to the engine or to a node is lost or restored. Runs until cancelled.
+
+    Raises ``PermissionRefused`` if the engine denies access before recording has started.
+    """
     is_lost = False
     missing: dict[str, str] = {}
     while True:

@@ -1,4 +1,7 @@
-"""``dnet-tui snapshot``: writes a period of the recording, or else the present, to a file for ``--replay``."""
+"""``dnet-tui snapshot``: exports part of the cluster's recorded history to a file that ``--replay`` can open.
+
+If nothing was recorded in the requested period, the cluster's current state is exported instead.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
 from tui.text.ago import moment, plural, size
 
-#: Seconds that a recording may begin late or end early before the message points it out.
+#: The user is told that the export is partial if more than this many seconds are missing at its start or end.
 _TOLERANCE = 30.0
 
 
@@ -72,7 +75,10 @@ def _check_target(target: Path, args: Arguments) -> None:
 async def _write_present(
     connection: ConnectedCluster, args: Arguments, target: Path, since: float
 ) -> tuple[Sequence[SkippedNode], int]:
-    """Returns the nodes that did not respond, and the number of events."""
+    """Writes the cluster's current state, and its events after the time ``since``, to the snapshot file ``target``.
+
+    Returns the nodes that did not respond, and the number of events written.
+    """
     cluster = connection.cluster
     cluster.watch(replace(RECORDED, load=True, all_load=True))
     need = RequiredData(RECORDED.kinds, everywhere=True)

@@ -1,4 +1,4 @@
-"""``dnet-tui timeline``: prints what happened in a period, and what is not known about it."""
+"""``dnet-tui timeline``: prints the cluster's incidents in a past period, and lists where data is missing."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), froze
 _DEFAULT_SINCE = "12h"
 #: Seconds that a node may take to search its logs.
 _LOG_TIMEOUT = 30.0
-#: The fewest characters of an ID that select an object.
+#: Minimum length of an ID prefix.
 _MIN_ID = 4
 
 
@@ -60,7 +60,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 def _period(args: Arguments, now: float) -> tuple[float, float | None]:
-    """Returns the start, and the end unless that is now. Without ``--since``, the period lasts 12 hours."""
+    """Returns the (start, end) timestamps given by ``--since`` and ``--until``. The end is ``None`` for "now".
+
+    Without ``--since``, the period starts 12 hours before its end.
+    """
     if len(args.positionals) > 1:
         raise UsageError("timeline takes one name; quote a time with spaces: --since 'yesterday 22:00'")
     until = arguments.since(args.until, now, "--until") if args.until else now
@@ -84,7 +87,11 @@ def _open_recording(connection: ConnectedCluster) -> RecordedHistory | None:
 
 
 def _named(name: str, lanes: Mapping[Key, str], snapshot: Snapshot) -> set[Key]:
-    """Returns the lanes of a node, service, stack or container. A task's container stands for its service."""
+    """Returns the keys of the nodes, services or containers that the user means by ``name``, to filter a timeline.
+
+    ``lanes`` maps each object in the timeline to its name. A stack's name selects all its services, and the container
+    of a task selects that task's service. Raises ``UsageError`` if nothing matches.
+    """
     keys = {key for key, lane_name in lanes.items() if lane_name == name}
     keys |= {service.key for service in snapshot.services.values() if service.stack == name}
     removed = (key for key in lanes if key.kind is Kind.SERVICE and key.id not in snapshot.services)
@@ -95,12 +102,15 @@ def _named(name: str, lanes: Mapping[Key, str], snapshot: Snapshot) -> set[Key]:
         if name in (container.name, container.project) or (by_id and container.id.startswith(name)):
             keys.add(Key(Kind.SERVICE, container.service_id) if container.service_id else container.key)
     if not keys or not name:
-        raise UsageError(f"there is no node, service, stack or container {name}, and none in this period")
+        raise UsageError(f"there is no node, service, stack or container {name}, now or in this period")
     return keys
 
 
 def _only(timeline: Timeline, keys: set[Key]) -> Timeline:
-    """Keeps the incidents of these lanes. What a node does not know may also concern a service or container."""
+    """Returns ``timeline`` with only the incidents and data gaps that concern the objects in ``keys``.
+
+    If ``keys`` includes a service or container, the gaps of all nodes are kept, because it may have run on any node.
+    """
     only_nodes = all(key.kind is Kind.NODE for key in keys)
     return replace(
         timeline,

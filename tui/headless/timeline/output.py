@@ -1,4 +1,4 @@
-"""Prints a timeline as text or JSON."""
+"""Prints the result of ``dnet-tui timeline`` (incidents, and periods with missing data) as text or JSON."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style,
             ((clock(incident.start), "muted"), (kind, incident.severity), (incident.summary + earlier, "")), style
         )
         if nodes := possible_oom_nodes(incident, {id: name for id, name in unread.items() if name}):
-            hint = f"it may have been an OOM kill; {listing(nodes)} could tell, but could not be read"
+            hint = f"it may have been an OOM kill; the kernel log of {listing(nodes)} could not be read to check"
             plain.line(((f"{indent}{'':<18}{hint}", "muted"),), style)
         if incident.concurrent:
             plain.line(((f"{indent}{'':<18}at the same time: {'; '.join(incident.concurrent)}", "muted"),), style)
@@ -87,7 +87,7 @@ def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style,
             source = f"{seen.source} of {seen.node}" if seen.node and seen.source.endswith("log") else seen.source
             plain.line(((f"{indent}{clock(seen.at)[-8:]}  {source}: ", "muted"), (seen.text, "")), style)
     if not timeline.incidents:
-        known = " in what is known" if timeline.gaps else ""
+        known = " in the available data" if timeline.gaps else ""
         plain.write(f"No incidents{known} from {clock(timeline.since)} to {clock(timeline.until)}.\n")
     if timeline.gaps:
         _print_gaps(timeline, names, style, clock)
@@ -96,9 +96,10 @@ def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style,
 def _print_gaps(
     timeline: Timeline, names: Mapping[Key, str], style: plain.Style, clock: Callable[[float], str]
 ) -> None:
-    """Prints one line for each source, reason and period, with the objects that have that gap.
+    """Prints the "Not known" section of a timeline: which data is missing, for which period, and why.
 
-    The lines that share a hint are printed together, above it.
+    Objects that lack the same data share a line. Lines that have the same suggested fix are printed together, followed
+    by that fix.
     """
     periods: dict[tuple[Key | None, str, str, str], list[list[float]]] = defaultdict(list)
     for gap in timeline.gaps:
@@ -116,7 +117,7 @@ def _print_gaps(
             lines[f"{first}{last}".strip(), source, reason] += [] if lane is None else [names.get(lane, lane.id[:12])]
     plain.write("\n")
     plain.line((("Not known:", "bold"),), style)
-    # Gaps without a hint come last, so that no hint seems to be theirs.
+    # Gaps without a hint come last, so that another group's hint does not appear to apply to them.
     for hint, lines in sorted(by_hint.items(), key=lambda group: not group[0]):
         for (period, source, reason), objects in lines.items():
             of = f" of {listing(sorted(objects), plain.MAX_NAMES)}" if objects else ""
