@@ -81,7 +81,9 @@ def draft_of(form: Form, when: float) -> StoredDraft:
         changed[name] = tuple(without_secret(text, flag, entrypoint) for text in texts)
         pairs = zip(changed[name], texts, strict=True)
         # If two values look the same once masked, their secrets could not be restored, so both are left out.
-        same = [one for one, text in pairs if one != text and text in before and changed[name].count(one) == 1]
+        same = [
+            masked for masked, text in pairs if masked != text and text in before and changed[name].count(masked) == 1
+        ]
         if same:
             as_before[name] = tuple(same)
     return StoredDraft(when, changed, as_before)
@@ -108,7 +110,7 @@ class Drafts:
             "format": _FORMAT,
             "context": context,
             "form": name,
-            "about": [[one.kind.value, one.id] for one in about],
+            "about": [[object_key.kind.value, object_key.id] for object_key in about],
             **asdict(draft),
         }
         try:
@@ -141,5 +143,5 @@ class Drafts:
 
     def _path(self, key: DraftKey) -> Path | None:
         context, name, about = key
-        text = "\n".join((context, name, *(f"{one.kind.value} {one.id}" for one in about)))
+        text = "\n".join((context, name, *(f"{object_key.kind.value} {object_key.id}" for object_key in about)))
         return self._folder and self._folder / f"{hashlib.sha256(text.encode()).hexdigest()[:24]}.json"

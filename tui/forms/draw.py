@@ -139,7 +139,7 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
     for number, text in enumerate(texts[first : first + max_lines], first):
         bar = (sym("cursor") if active and number == cursor_line else " ", "accent")
         if active and number == cursor_line:
-            column = edit.cursor - sum(len(one) + 1 for one in texts[:cursor_line])
+            column = edit.cursor - sum(len(previous) + 1 for previous in texts[:cursor_line])
             shown = typed(LineEdit(text, column), room, "strong on_fieldf")
         else:
             shown = ((fit(text, room), "strong on_field"),)
@@ -217,7 +217,7 @@ def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
     shown = items[first : first + MAX_SUGGESTIONS]
     pad = (" " * (1 + size.label), "")
     room = size.value + 2 + size.hint
-    names = min(max((width(clean(_entry(one))) for one in shown), default=0) + 2, room * 3 // 5)
+    names = min(max((width(clean(_entry(item))) for item in shown), default=0) + 2, room * 3 // 5)
     rows: list[Line] = []
     for number, candidate in enumerate(shown, first):
         selected = number == at

@@ -496,7 +496,7 @@ class Form:
         if not item.value and not even_empty:
             return
         items = _candidates(field, item.value, self.view)
-        exact = any(one.text == item.value and not one.creates for one in items)
+        exact = any(candidate.text == item.value and not candidate.creates for candidate in items)
         if not items or (len(items) == 1 and exact):
             return
         # Never preselect a candidate that would have to be created first.
@@ -512,7 +512,7 @@ class Form:
         chosen = self.suggestions.chosen if self.suggestions is not None else None
         self._open_list(even_empty=self._suggest)
         if self.suggestions is not None and chosen is not None:
-            texts = [one.text for one in self.suggestions.items]
+            texts = [candidate.text for candidate in self.suggestions.items]
             if chosen.text in texts:
                 self.suggestions = replace(self.suggestions, at=texts.index(chosen.text))
 
@@ -590,7 +590,7 @@ class Form:
             opposite = "false" if field.flag is not None and field.flag.default == "true" else "true"
             self.set(field.name, () if now == opposite else (opposite,))
             return
-        texts = [one.text for one in self.choices(field)]
+        texts = [choice.text for choice in self.choices(field)]
         if not now and "" not in texts and field.flag is not None and field.flag.default in texts:
             now = field.flag.default
         at = texts.index(now) if now in texts else (0 if by > 0 else -1)
@@ -637,10 +637,14 @@ def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ..
         return tuple(field.spec.suggest(view, typed))
     if field.flag is not None:
         others = set(view.list(field.name)) - {typed} if field.input_type is InputType.LIST else set()
-        return tuple(one for one in value_candidates(field.flag, typed, view.completion) if one.text not in others)
+        return tuple(
+            candidate
+            for candidate in value_candidates(field.flag, typed, view.completion)
+            if candidate.text not in others
+        )
     needle = typed.lower()
-    fitting = [one for one in candidates(field.source, view.completion) if needle in one.text.lower()]
-    return tuple(sorted(fitting, key=lambda one: not one.text.lower().startswith(needle)))
+    fitting = [candidate for candidate in candidates(field.source, view.completion) if needle in candidate.text.lower()]
+    return tuple(sorted(fitting, key=lambda candidate: not candidate.text.lower().startswith(needle)))
 
 
 def new_form(spec: FormSpec, ctx: RenderContext, engine: Engine, keys: ModeKeys) -> Form:

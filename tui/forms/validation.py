@@ -113,8 +113,8 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
 def _short(problem: FlagError, spelled: str) -> str:
     """Removes the flag name from an error message, since the message is shown at that flag's field."""
     marker = f'for "{spelled}" flag: '
-    _, found, reason = problem.message.partition(marker)
-    if not found:
+    _, separator, reason = problem.message.partition(marker)
+    if not separator:
         return problem.message
     reason = reason.rpartition("parsing ")[2] if reason.startswith("strconv.") else reason
     return f"{reason[:1].upper()}{reason[1:]}"

@@ -52,10 +52,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if not containers:
         raise BackendError(f"no container of {' and '.join(args.positionals)} is running.")
     listed = filter(None, map(result.snapshot.containers.get, containers))
-    if need.only is not None and not args.port and any(one.network_mode == "host" for one in listed):
+    if need.only is not None and not args.port and any(container.network_mode == "host" for container in listed):
         # Load the containers of all nodes: a host-network replica that starts later can be refused only if it is known.
         await settle(cluster, _NEED, args.timeout)
-    inaccessible = [one.method is None for one in await start_probes(cluster, set(containers.values()))]
+    inaccessible = [access.method is None for access in await start_probes(cluster, set(containers.values()))]
     if all(inaccessible):
         return 1
     file = PcapFile(args.write, int(args.size or DEFAULT_FILE_MIB) << 20) if args.write else None

@@ -98,7 +98,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         skipped = (*skipped, *await wait_for_metrics(cluster, limit))
         if names == ("disk",):  # this check needs no container list
             measured_nodes = {id for id, load in cluster.snapshot.load.items() if load.at}
-            skipped = tuple(one for one in skipped if one.node_id not in measured_nodes)
+            skipped = tuple(node for node in skipped if node.node_id not in measured_nodes)
     while (lacks := "certificate" in names and _lacks_settings(cluster.snapshot)) and deadline > time.monotonic():
         await wait_for_change(cluster, deadline - time.monotonic())
     snapshot, now = cluster.snapshot, time.time()
@@ -107,7 +107,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     caveat = f"not checked: {listing(missing)}" if missing else ""
     if "disk" in names:
         loads = snapshot.load.items()
-        unmeasured = sorted(snapshot.node_name(id) for id, one in loads if one.at and not one.disk)
+        unmeasured = sorted(snapshot.node_name(id) for id, load in loads if load.at and not load.disk)
         if unmeasured:
             more = f"disk not measured (needs Python or awk on the node): {listing(unmeasured)}"
             missing, caveat = [*dict.fromkeys((*missing, *unmeasured))], "; ".join(filter(None, (caveat, more)))

@@ -143,7 +143,7 @@ class _TypedCommand:
                 return ((row[0], row[3]) for row in self._rows if row[3])
             row = self._row(name)
             values = self._values(row) if row is not None else ()
-            return (one if one == _PATHS else (f"{name}={one[0]}", one[1]) for one in values)
+            return (value if value == _PATHS else (f"{name}={value[0]}", value[1]) for value in values)
         if not command:
             return () if self._arguments else COMMANDS
         if command in arguments.DOCKER_LINES:
@@ -175,7 +175,7 @@ class _TypedCommand:
             case "--context":
                 from backends.contexts import list_contexts
 
-                return ((one.name, one.url) for one in list_contexts(os.environ, Path(folders.home())))
+                return ((context.name, context.url) for context in list_contexts(os.environ, Path(folders.home())))
         return self._names(row[2])
 
     def _names(self, placeholder: str) -> Iterator[_Completion]:
@@ -213,7 +213,7 @@ class _TypedCommand:
         result = complete(text, len(text), CompletionContext(snapshot))
         if result.source is Source.FILE:
             return [_PATHS]
-        return ((one.text, one.detail) for one in result.candidates if not one.creates)
+        return ((candidate.text, candidate.detail) for candidate in result.candidates if not candidate.creates)
 
     def _snapshot(self, *views: str) -> Snapshot:
         """Fetches the Docker objects whose names are offered as shell completions.

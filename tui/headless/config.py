@@ -33,7 +33,7 @@ def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool
     if settings.readonly_reason:
         plain.write("All changes are refused until this is fixed.\n")
     if settings.via_swarm == "never":
-        for name in (name for name, one in settings.contexts.items() if one.via_swarm in ("ask", "always")):
+        for name in (name for name, context in settings.contexts.items() if context.via_swarm in ("ask", "always")):
             plain.print_message(f'contexts.{name}.via_swarm has no effect: via_swarm = "never" applies to all contexts')
     context_names = {entry.name.casefold() for entry in list_contexts(os.environ, Path(folders.home()))}
     for name in settings.contexts:

@@ -40,7 +40,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         plain.print_message(note)
     # Nodes that are down were already printed above as problems.
     reported = {fault.where.node for fault in report.faults if fault.cause is FaultCause.NODE_DOWN}
-    missing = inaccessible_nodes((one for name, one in report.nodes.items() if name not in reported), cluster.snapshot)
+    missing = inaccessible_nodes(
+        (access for name, access in report.nodes.items() if name not in reported), cluster.snapshot
+    )
     plain.print_skipped(missing, args.json, cluster)
     if not report.faults and not missing and not args.json:
         plain.write(f"healthy: {len(report.passed)} checks in {report.seconds:.1f} s\n")

@@ -155,7 +155,7 @@ async def needed_nodes(cluster: Cluster, names: Sequence[str], node: str, limit:
 
 
 def _only(snapshot: Snapshot, node: str) -> frozenset[str] | None:
-    return frozenset({found}) if (found := node_id(snapshot, node)) else None
+    return frozenset({id}) if (id := node_id(snapshot, node)) else None
 
 
 def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -> tuple[Snapshot, list[Key]]:
@@ -188,7 +188,7 @@ def resolve_name(
     if len(keys) > 1:
         raise UsageError(ambiguity_message(snapshot, name, keys))
     if not keys:
-        nodes = [one.node for one in missing if one.node]
+        nodes = [skipped.node for skipped in missing if skipped.node]
         hint = f"{listing(nodes)} could not be searched." if nodes else snapshot.manager_problem
         hint = f"Only {node} was searched." if node else hint
         raise NotFound(str(find(snapshot, name, kinds)), status=404, hint=hint)

@@ -37,7 +37,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     # Read the ingress network, because its peer list holds the nodes' data path addresses.
     ready = [id for id, node in snapshot.nodes.items() if node.state == "ready"]
     probes = OneShotProbes(cluster.inside, snapshot.node_name)
-    view = await read(cluster, ready, [one for one in snapshot.networks.values() if one.ingress], inside=probes)
+    view = await read(
+        cluster, ready, [network for network in snapshot.networks.values() if network.ingress], inside=probes
+    )
     addresses = {id: _addresses(view, id) for id in sorted(snapshot.nodes, key=name)}
     for id in chosen:
         node = view.nodes.get(id, responses.NodeNetState())

@@ -39,7 +39,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise UsageError(f"flows takes one name, not {' and '.join(args.positionals)}")
     result = await settle(cluster, _NEED, args.timeout)
     key = resolve_name(result.snapshot, args.positionals[0], _NAME_KINDS, result.skipped) if args.positionals else None
-    networks = frozenset(one.id for one in result.snapshot.networks.values() if one.is_swarm)
+    networks = frozenset(network.id for network in result.snapshot.networks.values() if network.is_swarm)
     cluster.watch(Interest(kinds=_NEED.kinds, networks=networks, traffic=True))
     # Show individual replicas if the name refers to one.
     tasks = args.tasks or (key is not None and key.kind is not Kind.SERVICE)
@@ -57,7 +57,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             "network": flow.network,
         }
         for flow in traffic.flows
-        if not own or any(one.key in own or service_of(one.key, snapshot) in own for one in (flow.caller, flow.called))
+        if not own or any(end.key in own or service_of(end.key, snapshot) in own for end in (flow.caller, flow.called))
     ]
     write(records, "from to port connections via network", args, connection.style)
     if traffic.unattributed:
@@ -65,8 +65,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             f"{traffic.unattributed} more connections are not listed: their owners could not be identified."
         )
     missing = [SkippedNode(snapshot.node_name(id), id, reason) for id, reason in traffic.missing]
-    missing.sort(key=lambda one: one.node)
-    missing += [one for one in result.skipped if not one.node]  # a worker cannot list the other nodes
+    missing.sort(key=lambda node: node.node)
+    missing += [node for node in result.skipped if not node.node]  # a worker cannot list the other nodes
     plain.print_skipped(missing, args.json, cluster)
     return 3 if missing else 0
 

@@ -106,7 +106,7 @@ async def wait_for_metrics(
         for id, why in bad.items()
         if id not in refused
     )
-    return tuple(sorted(skipped, key=lambda one: one.node))
+    return tuple(sorted(skipped, key=lambda node: node.node))
 
 
 def _new(snapshot: Snapshot, node_id: str, seen: float) -> bool:

@@ -241,17 +241,17 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster, *, fix_onl
         who = f"{listing([*names], MAX_NAMES)} could not be queried: " if any(names) else ""
         messages.append(hint if fix_only else f"{who}{reason}. {hint}".rstrip())
     if blocked and cluster.nodes is not None:
-        link, ways = cluster.nodes.swarm_link, []
+        link, alternatives = cluster.nodes.swarm_link, []
         if not link.refusal and not link.automatic:
             options = command_line("--via-swarm --confirm", link.confirmation) if link.confirmation else "--via-swarm"
-            ways.append(
+            alternatives.append(
                 f"add {options}, which starts a temporary service with root rights on these nodes "
                 '(options go before any "--" separator)'
             )
         if cluster.nodes.local:
             manager = cluster.snapshot.node_name(cluster.snapshot.node_id)
-            ways.append(f"run dnet-tui on a machine that has your SSH keys, with -H ssh://USER@{manager}")
-        messages += [f"Or {'; or '.join(ways)}."] if ways else []
+            alternatives.append(f"run dnet-tui on a machine that has your SSH keys, with -H ssh://USER@{manager}")
+        messages += [f"Or {'; or '.join(alternatives)}."] if alternatives else []
     return messages
 
 

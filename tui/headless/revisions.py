@@ -140,8 +140,8 @@ def _show_changes(heading: str, changes: _Changes) -> None:
 
 
 def _record(state: StackState, revision: Revision, changes: _Changes | None) -> dict[str, Json]:
-    def records(found: _Changes | None) -> Json:
-        return None if found is None else [_change_record(change) for change in found]
+    def records(service_changes: _Changes | None) -> Json:
+        return None if service_changes is None else [_change_record(change) for change in service_changes]
 
     return {
         "revision": revision.number,

@@ -207,7 +207,7 @@ def starting_links(cluster: Cluster) -> frozenset[str]:
     if nodes is None:
         return frozenset()
     statuses = ((id, nodes.access_status(id)) for id in nodes.swarm_link.served)
-    return frozenset(id for id, one in statuses if one and one.relay and one.relay.phase == "starting")
+    return frozenset(id for id, status in statuses if status and status.relay and status.relay.phase == "starting")
 
 
 def starts_links(cluster: Cluster) -> bool:

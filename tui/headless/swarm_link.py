@@ -110,27 +110,27 @@ async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bo
 def _recorder(
     path: Path, context: str, snapshot: Callable[[], Snapshot], announce: bool
 ) -> Callable[[RelayRecord], None]:
-    def say(text: str) -> None:
+    def print_notice(text: str) -> None:
         with contextlib.suppress(OSError):  # the terminal may be gone, but the clean-up must continue
             plain.print_message(text)
 
-    write = journal_recorder(path, context, snapshot, say)
+    write = journal_recorder(path, context, snapshot, print_notice)
     unannounced: list[str] = []
 
-    def say_started() -> None:
+    def announce_start() -> None:
         if unannounced:
             nodes = listing(sorted(unannounced), plain.MAX_NAMES)
-            say(f"starting the relay service on {nodes}: {_WHAT}, removed when this command ends")
+            print_notice(f"starting the relay service on {nodes}: {_WHAT}, removed when this command ends")
             unannounced.clear()
 
     def record(record: RelayRecord) -> None:
         if record.action == "start" and announce:
             unannounced.extend(record.names)
-            asyncio.get_running_loop().call_later(_GATHER, say_started)
+            asyncio.get_running_loop().call_later(_GATHER, announce_start)
         elif record.action == "end":
-            say_started()
+            announce_start()
         if record.problem:
-            say(f"the relay service may not have been fully removed: {record.problem}")
+            print_notice(f"the relay service may not have been fully removed: {record.problem}")
         write(record)
 
     return record

@@ -77,8 +77,10 @@ async def _load(cluster: Cluster, sources: Sequence[str], to: str, limit: float)
     """
     result, parsed = await settle(cluster, _NEED, limit), parse_endpoint(to)
     snapshot, (name, port, protocol) = result.snapshot, ("", 0, "") if isinstance(parsed, str) else parsed
-    has_source = all(matches(snapshot, one, _SWARM_WIDE) for one in sources)
-    has_target = any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports)
+    has_source = all(matches(snapshot, source, _SWARM_WIDE) for source in sources)
+    has_target = any(
+        (published.port, published.protocol) == (port, protocol) for published in relations(snapshot).ports
+    )
     keys = [key for key in matches(snapshot, name, _SWARM_WIDE) if name_of(snapshot, key) == name]
     keys += [owner.key] if name and (owner := owner_of(snapshot, name, TraceEndpoint("", ""))) else []
     if name and not (keys and port and keys[0].kind is Kind.NODE):  # a container may publish a node's port

@@ -79,7 +79,7 @@ def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
         ports = f"port {listing(list(map(str, taken)))} in use" if taken else ""
         text = "   ".join(filter(None, (image, ports, f"{size(nodes[id].memory)} memory")))
         ranked.append((bool(taken), image == "pulls the image", Candidate(nodes[id].name, text)))
-    return tuple(one for *_, one in sorted(ranked, key=lambda row: row[:2]))
+    return tuple(candidate for *_, candidate in sorted(ranked, key=lambda row: row[:2]))
 
 
 def node_hint(view: FormView) -> Line | None:
@@ -105,7 +105,7 @@ def node_offer(view: FormView) -> FieldOffer | None:
     """Suggests another node for the new container, if a port to be published is already in use on the chosen node."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
-    return FieldOffer.first_of(one.text for one in node_list(view, "") if "in use" not in one.detail)
+    return FieldOffer.first_of(candidate.text for candidate in node_list(view, "") if "in use" not in candidate.detail)
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
@@ -114,7 +114,7 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
     if not text:
         return ()
     node = find_node(view.ctx.snapshot, text)
-    eligible = [one.text for one in node_list(view, "")]
+    eligible = [candidate.text for candidate in node_list(view, "")]
     if node is None:
         return (error(f"node {text} not found", "node", choose_from(listing(eligible, 5))),)
     why = skip_reason(node, view.ctx.snapshot)
@@ -142,7 +142,7 @@ def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Suggests the networks that the container can join, plus ``host`` and ``none``."""
     options = [network_candidate(n, view.snapshot) for n in _usable(view)]
     options += [Candidate("host", "the node's network stack"), Candidate("none", "no networking")]
-    return tuple(one for one in options if typed.lower() in one.text.lower())
+    return tuple(option for option in options if typed.lower() in option.text.lower())
 
 
 def _networks(view: FormView) -> list[Network]:
@@ -241,8 +241,8 @@ def _peers(view: FormView, cells: int) -> Iterator[Line]:
     related = relations(view.snapshot)
     networks = _networks(view)
     for network in networks:
-        others = [one.name for one in related.services_on(network)]
-        others += [one.name for one in related.containers_in(network) if not one.service_id]
+        others = [service.name for service in related.services_on(network)]
+        others += [container.name for container in related.containers_in(network) if not container.service_id]
         yield from wrapped(f"{listing(others, 6) if others else 'nothing yet'} on {network.name}", cells, "")
     if not networks:
         isolated = "none" in view.list("network")

@@ -61,7 +61,8 @@ async def _fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     inspected, *services = await asyncio.gather(cluster.inspect(key), *(cluster.engine.call("GET", p) for p in paths))
     name, values = values_of_stored(inspected)
     by_service = {
-        str(nested(one, "Spec", "Name")): references(nested(one, "Spec") or {}, noun, name) for one in services
+        str(nested(service, "Spec", "Name")): references(nested(service, "Spec") or {}, noun, name)
+        for service in services
     }
     by_service = {service: places for service, places in by_service.items() if places}
     existing = snapshot.configs if key.kind is Kind.CONFIG else snapshot.secrets
@@ -92,7 +93,7 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _tasks(view: FormView, name: str) -> int:
-    service = next((one for one in view.snapshot.services.values() if one.name == name), None)
+    service = next((svc for svc in view.snapshot.services.values() if svc.name == name), None)
     return service.running or service.desired if service is not None else 0
 
 
@@ -110,7 +111,7 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
     new = view.text(noun.upper()) or "it"
     rows: list[Line] = [heading("Services to update", quiet(plural(len(chosen), "service")), cells)]
     for name in chosen:
-        places = ", ".join(str(nested(one, "File", "Name")) for one in stored.by_service.get(name, ()))
+        places = ", ".join(str(nested(reference, "File", "Name")) for reference in stored.by_service.get(name, ()))
         rows.append(heading(name, quiet(plural(_tasks(view, name), "task")), cells))
         rows += wrapped(f"{places} (same path)", cells, indent=2)
     if not chosen:
@@ -151,7 +152,7 @@ def _difference(view: FormView, cells: int) -> list[Line]:
 def _common_prefix(old: Sequence[str], new: Sequence[str]) -> int:
     """Returns the number of leading lines that ``old`` and ``new`` have in common."""
     pairs = enumerate(zip(old, new, strict=False))
-    return next((at for at, (one, other) in pairs if one != other), min(len(old), len(new)))
+    return next((at for at, (old_line, new_line) in pairs if old_line != new_line), min(len(old), len(new)))
 
 
 def _remove_old(view: FormView) -> Request | None:

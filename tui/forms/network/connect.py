@@ -154,8 +154,8 @@ def _address_field(flag: str, version: int) -> FieldSpec:
 
     def suggest(view: FormView, typed: str) -> Sequence[Candidate]:
         network = network_of(view)
-        found = choices(network, view.snapshot, typed, version) if network is not None else ()
-        return tuple(Candidate(c.address, c.description if c.free else f"in use: {c.description}") for c in found)
+        addresses = choices(network, view.snapshot, typed, version) if network is not None else ()
+        return tuple(Candidate(c.address, c.description if c.free else f"in use: {c.description}") for c in addresses)
 
     def offer(view: FormView) -> FieldOffer | None:
         network = network_of(view)

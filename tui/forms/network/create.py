@@ -162,6 +162,6 @@ SPEC = FormSpec(
     engine=TargetEngine(facts.node_id),
     side=facts.side,
     checks=facts.checks,
-    compiled=lambda request, around: new_network(request, around.api_version),
+    compiled=lambda request, environment: new_network(request, environment.api_version),
     fetch_data=fetch_data,
 )

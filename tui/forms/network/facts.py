@@ -88,7 +88,7 @@ def nodes(view: FormView) -> Sequence[Candidate]:
     own = snapshot.nodes.get(snapshot.node_id)
     live = [i for i, link in snapshot.links.items() if link.state is LinkState.LIVE and i in snapshot.nodes]
     options = [Candidate(own.name if own is not None else "", "this node")]
-    return tuple(options + sorted((Candidate(snapshot.nodes[i].name) for i in live), key=lambda one: one.text))
+    return tuple(options + sorted((Candidate(snapshot.nodes[i].name) for i in live), key=lambda option: option.text))
 
 
 def node_hint(view: FormView) -> Line | None:
@@ -365,7 +365,7 @@ def gateway_list(view: FormView, typed: str) -> Sequence[Candidate]:
         options.append(Candidate(str(subnet[1]), f"first address of {subnet}"))
         if subnet.version == 4:
             options.append(Candidate(str(subnet[-2]), f"last address of {subnet}"))
-    return tuple(one for one in options if one.text.startswith(typed))
+    return tuple(option for option in options if option.text.startswith(typed))
 
 
 def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
@@ -382,7 +382,7 @@ def option_list(view: FormView, typed: str) -> Sequence[Candidate]:
     for option in options_of(driver(view)):
         if equals and option.key == key:
             values = [Candidate(f"{key}={value}", option.help) for value in option.values]
-            return tuple(one for one in values if one.text.startswith(typed))
+            return tuple(value for value in values if value.text.startswith(typed))
     taken = {text.partition("=")[0] for text in view.list("opt")} - {key}
     return tuple(
         Candidate(f"{o.key}=", f"{o.help}; {o.accepts}", more=True)
@@ -417,7 +417,7 @@ def _overlaps(view: FormView, cells: int) -> list[Line]:
     rows: list[Line] = [((title, "strong bold"),)]
     groups = _groups(used(view), view.snapshot)
     if chosen is not None:
-        groups.sort(key=lambda one: not one[0].overlaps(chosen) if one[0].version == chosen.version else True)
+        groups.sort(key=lambda group: not group[0].overlaps(chosen) if group[0].version == chosen.version else True)
     shown = groups if len(groups) <= _MAX_SUBNETS else groups[: _MAX_SUBNETS - 1]
     for subnet, label, entry in shown:
         rows.append(_row(subnet, label, entry, chosen, view, cells))

@@ -99,7 +99,7 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
             yield _NodeRow(field, None)
             continue
         share, problem = _part(view, field, subnet, parts[number])
-        other = next((name for one, name in taken if one.overlaps(share.range)), "")
+        other = next((name for used_range, name in taken if used_range.overlaps(share.range)), "")
         if other and problem is None:
             problem = error(f"{share.range} overlaps the range of {other}.", field)
         taken.append((share.range, share.node))
@@ -114,7 +114,10 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
     machine = seen.machine(node.id) if node is not None else None
-    vlan, why = view.text("vlan"), next((why for one, why in seen.missing if one == name), "not checked yet")
+    vlan, why = (
+        view.text("vlan"),
+        next((why for node_name, why in seen.missing if node_name == name), "not checked yet"),
+    )
     interfaces = [word for word in words if "/" not in word]
     chosen = next((word for word in words if "/" in word), "")
     ip_range = subnets.read(chosen) if chosen else part
@@ -139,7 +142,7 @@ def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: 
     if names and share.parent not in names and share.parent.partition(".")[0] not in names:
         return error(f"{share.node} has no interface {share.parent}.", field, choose_from(listing(names, 4)))
     networks = view.ctx.snapshot.networks.values()
-    sources = {one.config_from for one in networks if one.config_from}
+    sources = {network.config_from for network in networks if network.config_from}
     for other in networks:
         same_parent = (
             machine is not None and other.node_id == machine.node_id and other.options.get(PARENT) == share.parent
@@ -209,7 +212,7 @@ def _to_flags(values: Values) -> Values:
 
 
 def _node_hint(field: str, view: FormView) -> Line | None:
-    row = next(one for one in _rows(view) if one.field == field)
+    row = next(row for row in _rows(view) if row.field == field)
     if row.allocation is None or row.problem is not None:
         return None
     share = row.allocation

@@ -201,7 +201,7 @@ def _shown(change: FieldChange) -> tuple[str, str]:
     if "Mounts" in path:
         return _pair(values, _mount)
     if "Secrets" in path or "Configs" in path:
-        return _pair(values, lambda one: f"as {one.get('File', {}).get('Name', '')}")
+        return _pair(values, lambda reference: f"as {reference.get('File', {}).get('Name', '')}")
     if last == "MemoryBytes":
         return _pair(values, size)
     if last == "NanoCPUs":

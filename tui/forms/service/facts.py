@@ -130,7 +130,7 @@ def image_offer(view: FormView) -> FieldOffer | None:
 def name_offer(view: FormView) -> FieldOffer | None:
     """Suggests an unused service name, such as ``web2``, if the name entered is taken."""
     text = view.text("name")
-    taken = {one.name for one in view.snapshot.services.values()}
+    taken = {svc.name for svc in view.snapshot.services.values()}
     if text not in taken:
         return None
     stem = text.rstrip("0123456789") or text
@@ -255,9 +255,11 @@ def constraint_below(view: FormView) -> Line | None:
 
 
 def _matching(view: FormView) -> tuple[list[str], int]:
-    constraints = [one for one in map(parse_constraint, view.list("constraint")) if one is not None]
+    constraints = [
+        constraint for constraint in map(parse_constraint, view.list("constraint")) if constraint is not None
+    ]
     nodes = list(view.snapshot.nodes.values())
-    return sorted(n.name for n in nodes if all(satisfies(n, one) for one in constraints)), len(nodes)
+    return sorted(n.name for n in nodes if all(satisfies(n, constraint) for constraint in constraints)), len(nodes)
 
 
 def memory_hint(name: str) -> Callable[[FormView], Line | None]:

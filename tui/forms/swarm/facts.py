@@ -47,7 +47,7 @@ def machine(view: FormView) -> MachineNetwork:
 def address_at(view: FormView, name: str) -> Address | None:
     """Finds the host address that matches the IP address or interface name typed in the field ``name``."""
     host = _host(view.text(name))
-    return next((one for one in machine(view).addresses if host in (one.text, one.interface)), None)
+    return next((address for address in machine(view).addresses if host in (address.text, address.interface)), None)
 
 
 def _host(text: str) -> str:
@@ -84,9 +84,11 @@ def listen_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """
     options = [Candidate("0.0.0.0:2377", "all addresses, the default")]
     options += [
-        Candidate(f"{_shown(one.text)}:2377", one.interface) for one in machine(view).addresses if not one.local_only
+        Candidate(f"{_shown(address.text)}:2377", address.interface)
+        for address in machine(view).addresses
+        if not address.local_only
     ]
-    return tuple(one for one in options if one.text.startswith(typed))
+    return tuple(option for option in options if option.text.startswith(typed))
 
 
 def _shown(address: str) -> str:
@@ -98,7 +100,7 @@ def advertise_hint(view: FormView) -> Line | None:
     if not view.text("advertise-addr"):
         if not machine(view).addresses:
             return quiet("unknown, enter one")
-        several = len([one for one in machine(view).addresses if not one.local_only and one.up]) > 1
+        several = len([address for address in machine(view).addresses if not address.local_only and address.up]) > 1
         return caution("several, choose one") if several else quiet("uses the only address")
     address = address_at(view, "advertise-addr")
     if address is None:
@@ -185,9 +187,9 @@ def overlapped(view: FormView) -> str:
 def pool_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Returns completions for ``--default-addr-pool``: unused IP ranges, and Docker's default pool."""
     options = [Candidate(text, "overlaps no network of this machine") for text in free_pools(view)]
-    if subnets.SWARM_POOL[0] not in {one.text for one in options}:
+    if subnets.SWARM_POOL[0] not in {option.text for option in options}:
         options.append(Candidate(subnets.SWARM_POOL[0], "the default"))
-    return tuple(one for one in options if one.text.startswith(typed))
+    return tuple(option for option in options if option.text.startswith(typed))
 
 
 def pool_hint(view: FormView) -> Line | None:
@@ -321,7 +323,9 @@ def _next_steps(cells: int) -> list[Line]:
 
 
 def _existing_containers(view: FormView, cells: int) -> list[Line]:
-    containers = sorted(view.snapshot.containers.values(), key=lambda box: (box.state != "running", box.name))
+    containers = sorted(
+        view.snapshot.containers.values(), key=lambda container: (container.state != "running", container.name)
+    )
     if not containers:
         return []
     out: list[Line] = [heading("Containers here", quiet("standalone"), cells)]

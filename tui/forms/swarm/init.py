@@ -87,12 +87,12 @@ async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     # Suggest first the address that the kernel uses as the source on the default route.
     uplink = host_facts.uplink if host_facts is not None else ""
     addresses = tuple(
-        sorted(addresses_of(routes.machine(node_id)), key=lambda one: one.text != uplink or one.local_only)
+        sorted(addresses_of(routes.machine(node_id)), key=lambda address: address.text != uplink or address.local_only)
     )
     values = {"advertise-addr": (addresses[0].text,)} if addresses else {}
     return FormData(
         routes=routes.routes,
-        addresses=tuple((one.text, one.interface) for one in addresses),
+        addresses=tuple((address.text, address.interface) for address in addresses),
         extra=facts.MachineNetwork(addresses, host_facts, dict(routes.missing)),
         values=values,
     )

@@ -123,7 +123,7 @@ def fits(view: FormView) -> tuple[list[str], list[str]]:
 def _fits(constraints: Sequence[str], node: Node, node_labels: dict[str, str]) -> bool:
     labelled = replace(node, labels=node_labels)
     parsed = [parse_constraint(text) for text in constraints]
-    return all(one is None or satisfies(labelled, one) for one in parsed)
+    return all(constraint is None or satisfies(labelled, constraint) for constraint in parsed)
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
@@ -158,10 +158,10 @@ def _role(view: FormView, node: Node, cells: int) -> list[Line]:
 def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
     if view.text("availability") != "drain" or node.availability == "drain":
         return []
-    moved = [one for one in drain([node], view.snapshot).moved if not one.stop_only]
+    moved = [move for move in drain([node], view.snapshot).moved if not move.stop_only]
     if not moved:
         return [(("If drained", "strong bold"),), quiet("no tasks to move")]
-    out: list[Line] = [heading("If drained", quiet(plural(sum(len(one.tasks) for one in moved), "task")), cells)]
+    out: list[Line] = [heading("If drained", quiet(plural(sum(len(move.tasks) for move in moved), "task")), cells)]
     for move in moved[:8]:
         to = listing(move.destinations, 2) or move.pending_reason or "no suitable node"
         style = "" if move.destinations else "err"

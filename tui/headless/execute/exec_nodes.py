@@ -48,8 +48,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         exec_all.interrupted(ExecResult(node.name, "", "", node.id)) for node in nodes
     ]
     outcomes, stopped = await exec_all.gather_results(tasks, fallbacks)
-    results = [one for one in outcomes if isinstance(one, ExecResult)]
-    missing = [one for one in outcomes if isinstance(one, SkippedNode)]
+    results = [outcome for outcome in outcomes if isinstance(outcome, ExecResult)]
+    missing = [outcome for outcome in outcomes if isinstance(outcome, SkippedNode)]
     return exec_all.report(results, missing, args, connection, stopped=stopped)
 
 

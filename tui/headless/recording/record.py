@@ -38,7 +38,7 @@ async def run(connection: ConnectedCluster, _: Arguments) -> int:
         started.set()
         hours = int(limits.seconds // 3600)
         age = plural(hours, "hour") if hours % 24 else plural(hours // 24, "day")
-        _say(
+        _print_notice(
             f"recording the state, events, metrics, connections, alarms and last log lines of {connection.context} "
             f"to {folders.abbreviate(str(path))}; keeping {age}, in at most {limits.size // 10**6} MB"
         )
@@ -50,7 +50,7 @@ async def run(connection: ConnectedCluster, _: Arguments) -> int:
         limits,
         rules=settings.alarms.rules,
         on_start=on_start,
-        on_notice=_say,
+        on_notice=_print_notice,
     )
     tasks = [asyncio.create_task(recorder.run()), asyncio.create_task(_report_links(cluster, started))]
     try:
@@ -62,7 +62,7 @@ async def run(connection: ConnectedCluster, _: Arguments) -> int:
             if not task.cancelling():
                 task.cancel()
         await asyncio.wait(tasks)
-    _say("stopped recording")
+    _print_notice("stopped recording")
     return 0
 
 
@@ -81,27 +81,29 @@ async def _report_links(cluster: Cluster, started: asyncio.Event) -> None:
         if link.state is not LinkState.LIVE:
             if link.problem and not is_lost:
                 is_lost = True
-                _say(f"{link.problem} Nothing is recorded until the engine responds.")
+                _print_notice(f"{link.problem} Nothing is recorded until the engine responds.")
         elif started.is_set():
             if is_lost:
                 is_lost = False
-                _say("reconnected to the engine")
+                _print_notice("reconnected to the engine")
             skipped = skipped_nodes(snapshot, _EVERYWHERE, ssh=cluster.nodes is not None)
             if new := [node for node in skipped if node.node_id not in missing]:
                 missing |= {node.node_id: node.node for node in new}
                 with contextlib.suppress(OSError):
                     plain.print_skipped(new, False, cluster)
                 if any(node.node_id for node in new):
-                    _say("tasks on unreachable nodes are recorded, but their containers, events and metrics are not")
+                    _print_notice(
+                        "tasks on unreachable nodes are recorded, but their containers, events and metrics are not"
+                    )
             for node_id in missing.keys() - {node.node_id for node in skipped}:
                 node_link = snapshot.links.get(node_id)
                 if node_link is None:
                     del missing[node_id]
                 elif node_link.state is LinkState.LIVE:
-                    _say(f"connected to {missing.pop(node_id)}")
+                    _print_notice(f"connected to {missing.pop(node_id)}")
         await asyncio.sleep(_CHECK_INTERVAL)
 
 
-def _say(text: str) -> None:
+def _print_notice(text: str) -> None:
     with contextlib.suppress(OSError):  # stderr may be a file on the full disk
         plain.print_message(text)
