@@ -1,7 +1,7 @@
 """Simulated Docker Engine for ``--demo``, served by a real HTTP server on a unix socket.
 
 ``FakeServer`` runs in the caller's event loop, and ``ThreadedFakeServer`` in a thread of its own. ``tests.fake`` adds
-more scenes, injected faults and request counters.
+more scenarios, injected failures and request counters.
 """
 
 from __future__ import annotations

@@ -25,8 +25,10 @@ class Api:
     start_standalone: Callable[[str, str], Awaitable[str]]
     """Starts the engine of a host outside the swarm, given its name and address. Returns its socket path."""
     flood: Callable[..., Callable[[float], bytes | None]] | None = None
-    """Hook for benchmarks. Given a followed log's format and sources, returns a function of the time that supplies the
-    log's next output, or ``None`` for the regular lines.
+    """Hook through which benchmarks flood a ``docker logs --follow`` stream with output.
+
+    It is called once per stream, with the log's format and containers, and returns a function. That function takes the
+    current time and returns the next output, or ``None`` to send the regular log lines.
     """
 
     def require_manager(self) -> None:

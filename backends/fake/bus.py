@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, Callable
 
 from backends.fake.engine_json import Obj
 
-#: Number of events that an engine keeps for ``since`` (moby ``daemon/events``, ``eventsLimit``).
+#: Number of past events that a real engine keeps for ``docker events --since`` (``eventsLimit`` in moby).
 REPLAY = 256
 
 
@@ -26,7 +26,11 @@ class Bus:
             tap(event)
 
     async def follow(self, since: int) -> AsyncGenerator[list[Obj], None]:
-        """Yields events in batches. Unless ``since`` is 0, starts with the buffered ones from that nanosecond on."""
+        """Yields batches of Docker events as they are published.
+
+        The first batch holds the buffered events from ``since`` (Unix time in nanoseconds) on. It is empty if ``since``
+        is 0.
+        """
         queue = asyncio.Queue[Obj]()
         self.taps.append(queue.put_nowait)
         try:

@@ -41,7 +41,7 @@ class Schedule:
         """Runs the scheduled callbacks in real time until cancelled."""
         loop = asyncio.get_running_loop()
         offset = loop.time() - self.now
-        self._changed = asyncio.Event()  # an event belongs to one loop
+        self._changed = asyncio.Event()  # an asyncio.Event cannot be reused in another event loop
         while True:
             try:
                 self.advance(loop.time() - offset - self.now)

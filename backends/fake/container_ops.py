@@ -1,4 +1,4 @@
-"""Container state changes and the events they emit."""
+"""Operations on simulated containers, such as start, stop and connect, with the Docker events that they emit."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ def probe(world: World, host: FakeHost, container: Obj) -> None:
 
 
 def connect(world: World, host: FakeHost, network: Obj, container: Obj, settings: Obj) -> None:
-    """Connects a container to a network. Raises ``HttpError`` with the engine's messages."""
+    """Connects a container to a network. On failure, raises ``HttpError`` with a real engine's error message."""
     name, overlay = network["Name"], network["Driver"] == "overlay"
     if name in container["NetworkSettings"]["Networks"]:
         raise HttpError(403, f"endpoint with name {container['Name'][1:]} already exists in network {name}")

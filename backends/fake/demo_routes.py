@@ -10,7 +10,7 @@ from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
 from backends.routes import machine_of
 from backends.routes_text import RouteLine, RouteTable
 
-#: Interfaces in addition to the shared network: (node, or empty for all; interface; subnet).
+#: (node name, interface, subnet) of the interfaces other than ``eth0``. An empty node name stands for all nodes.
 _EXTRA_INTERFACES = (("manager-1", "vpn0", "192.168.40.0/22"), ("", "eth0.120", "10.20.120.0/24"))
 #: Prefix length of the node addresses.
 _PREFIX_LENGTH = 16

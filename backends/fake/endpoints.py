@@ -57,7 +57,7 @@ class EndpointIndex:
         return address in self.by_network[network] or (network, address) in self.virtual
 
     def targets(self, network: str, service: Obj) -> list[str]:
-        """Returns the addresses of a service's tasks that accept requests."""
+        """Returns the IP addresses on ``network`` of the service's tasks that are running and ready for requests."""
         addresses = []
         for endpoint in self.by_network[network].values():
             labels = endpoint.container["Config"]["Labels"] if endpoint.container is not None else {}

@@ -1,4 +1,4 @@
-"""Simulates following one packet: where it is seen on its way, and how each namespace routes it."""
+"""Simulates tracking a test packet along its path: the interfaces it passes, and the routes that it takes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from backends.fake.probe import FakeNamespace as FakeNamespace
 from backends.fake.probe import handle_request
 from backends.fake.world import FakeHost, World
 
-#: A host's name, a namespace on it, and the fields of a ``PacketSighting``.
+#: One point at which a test packet was captured: (host name, network namespace, fields of a ``PacketSighting``).
 _Sighting = tuple[str, str, Obj]
 
 
@@ -26,7 +26,10 @@ def respond(world: World, node_id: str, request: Obj) -> Obj:
 
 
 def captures(world: World, node_id: str, request: Obj) -> Obj:
-    """Returns what the namespaces of one node saw of the packet with the request's mark."""
+    """Returns where one node captured a test packet, for each network namespace in the request.
+
+    ``request["mark"]`` is the number that identifies the packet.
+    """
     host, results = world.machine_of(node_id), {}
     seen = world.followed.get(request["mark"], [])
     for at in request["namespaces"]:
@@ -63,7 +66,7 @@ def _ip(nic: Nic) -> str:
 
 
 def _path(sender: FakeNamespace, at: str, nic: Nic, receiver: FakeEndpoint | None, packet: Obj) -> Iterator[_Sighting]:
-    """Yields the sightings of a packet that leaves through ``nic``, as far as it gets."""
+    """Yields each interface at which a test packet sent through ``nic`` is captured, until it arrives or is dropped."""
     world, here = sender.world, sender.host
 
     def seen(host: FakeHost, namespace: str, interface: str, outgoing: bool, **more: object) -> _Sighting:

@@ -18,7 +18,7 @@ from backends.fake.engine_json import Obj
 from backends.fake.program import FakeProgram
 from backends.transport.local import SocketLink
 
-#: (from, to, protocol, port) of blocked traffic; empty matches all.
+#: (source address, target address, protocol, port) of blocked traffic. An empty or zero field matches everything.
 Rule = tuple[str, str, str, int]
 
 
@@ -28,7 +28,9 @@ class FakeNet:
     def __init__(self) -> None:
         self.blocked: set[Rule] = set()
         self.receivers: dict[str, list[asyncio.Queue[str]]] = {}
-        """Queues for test packets, by IP address. Concurrent join checks can have several on one machine."""
+        """Queues that receive test packets, by the receiver's IP address. A machine has several queues if more than one
+        port test runs on it at once.
+        """
 
     def passes(self, source: str, target: str, protocol: str, port: int) -> bool:
         """Returns whether traffic from ``source`` can reach a port on ``target``."""
@@ -40,7 +42,7 @@ class FakeNet:
 
 @dataclass(eq=False)
 class FakeMachine:
-    """Simulated host that answers the shell commands which check a machine before it joins the swarm.
+    """A simulated host that responds to the shell commands that dnet-tui runs to check it before it joins the swarm.
 
     Implements ``backends.joining.machine.Machine``.
     """
@@ -136,7 +138,7 @@ class FakeJoinCandidate:
 
 
 class _CandidateTransport(SocketLink):
-    """Link to the engine of a simulated machine."""
+    """Connection to the Docker engine of a simulated host that has not joined the swarm yet."""
 
     def __init__(self, manager: Engine, machine: FakeMachine) -> None:
         self._manager, self._machine = manager, machine

@@ -17,7 +17,7 @@ MESH = "172.18.0.2"
 
 
 class Nic(NamedTuple):
-    """Network interface."""
+    """A simulated network interface of a node or container."""
 
     name: str
     number: int
@@ -28,7 +28,7 @@ class Nic(NamedTuple):
     gateway: str = ""
     """Default gateway."""
     network: str = ""
-    """ID of the docker network that the interface belongs to."""
+    """ID of the Docker network that the interface belongs to."""
     master: int = 0
     peer: int = 0
 
@@ -202,7 +202,7 @@ def is_open(world: World, endpoint: FakeEndpoint, protocol: str, port: int, *, i
 
 
 def rules(world: World, host: FakeHost) -> Obj:
-    """Returns Docker's iptables rules on a node, as a ``responses.Rules`` dict."""
+    """Returns Docker's iptables rules on a simulated node, as ``iptables-save`` text in a ``responses.Rules`` dict."""
     return {"iptables": {"iptables": "".join(f"{line}\n" for line in _saved_rules(world, host))}}
 
 

@@ -104,7 +104,7 @@ def _plain(r: random.Random, n: int) -> tuple[int, str]:
     return 1, f"tick {n}"
 
 
-#: The function that writes a line, and the seconds between lines, by ``Profile.log``.
+#: (function that generates a line, seconds between lines) for each value of ``Profile.log``.
 LOG_KINDS = {
     "api": (_api, 0.4),
     "apache": (_apache, 1.5),
@@ -151,5 +151,5 @@ class Log:
         first = self.count(since) if since > self.start else 0
         if tail is not None:
             first = max(first, last - tail)
-        # Older lines count as rotated away.
+        # Simulate log rotation: at most the last 20,000 lines are available.
         return [self.line(n) for n in range(max(first, last - 20_000), last)]

@@ -29,7 +29,7 @@ class LogSource:
     node_id: str = ""
 
 
-#: Returns the containers whose logs are currently read.
+#: Returns the containers whose logs a stream should include at this moment.
 FindSources = Callable[[], list[LogSource]]
 
 

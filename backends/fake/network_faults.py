@@ -43,7 +43,10 @@ def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: i
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Returns how far a simulated packet gets between containers on two hosts, in ``delivery_stages`` format."""
+    """Returns how far a simulated packet gets between containers on two hosts.
+
+    The result is ``()`` if the packet is lost, ``("arrived",)`` if the target's firewall drops it, or ``DELIVERED``.
+    """
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 

@@ -14,7 +14,7 @@ from backends.fake.world import World
 from backends.on_node.capturing import RECORD
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
-#: Seconds between two exchanges on a connection, and between two packets.
+#: Seconds between request/response exchanges on a connection, and seconds between the packets of one exchange.
 _EXCHANGE_INTERVAL, _PACKET_INTERVAL = 6.0, 0.003
 #: Request and response by port; other ports speak HTTP.
 _PAYLOADS = {

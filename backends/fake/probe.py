@@ -46,7 +46,7 @@ class Sniffer:
     marks: int = 0
     captured: Counter[tuple[str, str, str, str]] = field(default_factory=Counter)
     last: float = 0.0
-    """Time of the last packet to or from the node; 0 if there was none."""
+    """Monotonic time of the last packet to or from the node; 0 if there was none."""
 
 
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
@@ -78,7 +78,7 @@ class FakeNamespace:
     host: FakeHost
     container: Obj | None
     network: Obj | None
-    """The overlay network, for a load balancer or overlay namespace."""
+    """The overlay network that this namespace belongs to, if it is one of Docker's internal namespaces."""
     interfaces: list[Nic]
 
     @classmethod
@@ -106,7 +106,7 @@ class FakeNamespace:
 
     @property
     def connections(self) -> list[FakeConnection]:
-        """The container's TCP connections; none in other namespaces."""
+        """The TCP connections of the namespace's container; empty if the namespace does not belong to a container."""
         return connections(self.world, self.world.now()).get(self.container["Id"], []) if self.container else []
 
     def reach(self, address: str) -> tuple[Nic | None, FakeEndpoint | None]:
@@ -119,7 +119,7 @@ class FakeNamespace:
         if nic is None:
             return None, None
         if gateway:
-            nic = nic._replace(network="")  # it leaves that network
+            nic = nic._replace(network="")  # via a gateway, the packet leaves the Docker network
         if address == OUTSIDE:
             return nic, FakeEndpoint(address, self.host)
         return nic, endpoint_at(self.world, self.host, self.container, nic, address)
@@ -361,7 +361,7 @@ def _ping(namespace: FakeNamespace, request: Obj) -> Obj:
 
 
 def pings(world: World, host: FakeHost, container_id: str, address: str) -> bool:
-    """Returns whether an address replies to a ping from a container, or from the host if the ID is empty."""
+    """Returns whether ``address`` replies to a ping from a container, or from the host if ``container_id`` is empty."""
     request = {"do": "ping", "at": container_id, "to": [address], "sizes": [84], "limit": 1}
     return bool(handle_request(world, host.node_id, request).get("pinged", [{}])[0].get("result") == "ok")
 
@@ -418,7 +418,10 @@ def _http_get(namespace: FakeNamespace, request: Obj) -> Obj:
 
 
 def _http_watch(namespace: FakeNamespace, request: Obj) -> Obj:
-    """Responds at once with what the container will do with the request for ``host``."""
+    """Simulates watching a proxy container's outgoing connections while a test HTTP request passes through it.
+
+    Returns immediately, with the backend connection that the container would open for the request's host name.
+    """
     proxy = web.proxy_of(namespace.world, 443) if request["tls"] else None
     status, sender, dial = _proxied(namespace.world, proxy, request["host"]) if proxy else (0, "", None)
     if dial is None or sender != request["at"]:

@@ -1,4 +1,7 @@
-"""The simulated network probe as a running program. ``probe`` computes its responses."""
+"""Simulates the process of the network probe, the script that dnet-tui runs on a node to test its networking.
+
+This module handles timing and streaming. The ``probe`` module computes most responses.
+"""
 
 from __future__ import annotations
 

@@ -25,10 +25,10 @@ class Profile:
     """Memory use in MiB."""
     os: str = "Debian GNU/Linux 12 (bookworm)"
     programs: tuple[str, ...] = ("nano",)
-    """The interactive programs that its shell can start, from ``_PROGRAMS`` in ``shell/shell.py``."""
+    """The interactive programs installed in the image. Each is a key of ``_PROGRAMS`` in ``shell/shell.py``."""
 
 
-#: Stands for a node's own operating system.
+#: A pseudo image name, whose profile describes the operating system of a node.
 HOST_IMAGE = "dnet-tui/host"
 _ALPINE = "Alpine Linux v3.20"
 _PHP = """<?php

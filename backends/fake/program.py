@@ -1,4 +1,4 @@
-"""The protocol of dnet-tui's program on a node (see ``backends.node_program``), for the simulations of its parts."""
+"""Base class for simulating the scripts that dnet-tui runs on nodes. See ``backends.node_program`` for the protocol."""
 
 from __future__ import annotations
 
@@ -9,7 +9,11 @@ from backends.fake.engine_json import Obj, encode
 
 
 class FakeProgram:
-    """Answers each request in the background with ``respond``. Implements ``backends.api.ExecSession``."""
+    """Simulates a script on a node that reads JSON requests on stdin and writes JSON responses to stdout.
+
+    Subclasses implement ``respond``, which runs in a background task for each request. Implements
+    ``backends.api.ExecSession``.
+    """
 
     command = ("simulated",)
 
@@ -35,7 +39,7 @@ class FakeProgram:
 
     async def write(self, data: bytes) -> None:
         for line in data.split(b"\n"):
-            if line.startswith(b"{"):  # the other lines are the program's code
+            if line.startswith(b"{"):  # the other lines are the real script's source code
                 self.on_request(json.loads(line))
 
     def on_request(self, request: Obj) -> None:

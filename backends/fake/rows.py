@@ -56,7 +56,7 @@ def status(container: Obj, now: float) -> str:
 
 
 def container_row(container: Obj, now: float) -> Obj:
-    """Returns a row of ``GET /containers/json``."""
+    """Converts a container's inspect JSON to its entry in the response to ``GET /containers/json``."""
     ports = []
     for spec, bindings in sorted((container["NetworkSettings"]["Ports"] or {}).items()):
         number, _, protocol = spec.partition("/")
@@ -162,5 +162,5 @@ def _services_on(world: World, key: str) -> Obj:
 
 
 def rows(world: World, kind: str, objects: Iterable[Obj], render: Callable[[Obj], Obj] = dict) -> HttpResponse:
-    """Returns a list response, in which ``render`` gives each object's entry."""
+    """Returns an HTTP response with ``objects`` as a JSON array. ``render`` converts each object to its array entry."""
     return HttpResponse(200, b"[" + b",".join(world.encode_row(kind, obj, render) for obj in objects) + b"]\n")

@@ -1,4 +1,4 @@
-"""A running simulation. The ``scenes`` package defines its objects."""
+"""Defines ``Scene``, a running simulation of a swarm. The ``scenes`` package creates its nodes and services."""
 
 from __future__ import annotations
 
@@ -19,12 +19,14 @@ class Scene:
 
     world: World
     host: str
-    """Host name of the default engine."""
+    """Name of the host whose simulated engine clients connect to by default."""
     orchestrator: Orchestrator = field(init=False)
     rollouts: Rollouts = field(init=False)
     background: list[Callable[[], Coroutine[None, None, None]]] = field(default_factory=list)
     night_ended: float | None = None
-    """Time at which the scene was built, if it has the demo's night before that."""
+    """Time at which the simulation was built, if its history includes the demo's incidents of the previous night (see
+    ``scenes.demo_night``); otherwise ``None``.
+    """
     alive: bool = False
     """True while a server runs the ``background`` tasks."""
 

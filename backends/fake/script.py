@@ -117,9 +117,9 @@ class DemoActivity:
         self.after(5.0, recover)
 
     def visitor(self) -> None:
-        """Simulates activity of the container ``toolbox``.
+        """Generates Docker events for the demo's standalone container ``toolbox``.
 
-        One call restarts it, and the next briefly connects it to an overlay network.
+        Calls alternate between restarting the container and briefly connecting it to an overlay network.
         """
         self._round += 1
         host = self.world.hosts["manager-1"]

@@ -25,7 +25,7 @@ from backends.fake.http import (
 )
 from backends.fake.make.network import add_builtin_networks
 from backends.fake.make.node import GIB
-from backends.fake.routes import (  # noqa: F401  each registers its handlers
+from backends.fake.routes import (  # noqa: F401  importing these modules registers their handlers
     archive,
     change_local,
     change_swarm,
@@ -45,7 +45,11 @@ _VERSION_PREFIX = re.compile(r"^/v\d+\.\d+(?=/)")
 
 
 class FakeServer:
-    """The simulated Docker engine of ``host``, by default the scene's own, on a Unix socket."""
+    """Serves a simulated Docker Engine API on a Unix socket.
+
+    ``scenario`` is the simulated swarm, and ``host`` is the machine whose engine this server acts as. It defaults to
+    the scenario's default host.
+    """
 
     def __init__(self, scenario: str | Scene = "demo", *, host: FakeHost | None = None) -> None:
         self.scene = scene = SCENARIOS[scenario]() if isinstance(scenario, str) else scenario
@@ -53,12 +57,14 @@ class FakeServer:
         host = host or self.world.hosts[scene.host]
         self.api = Api(self.world, host, scene.orchestrator, scene.rollouts, self._start_standalone)
         self.socket_path = ""
-        """If empty, ``start`` chooses one in a temporary folder."""
+        """Path of the Unix socket. If it is empty, ``start`` creates the socket in a temporary directory."""
         self._folder: str | None = None
         self._server: asyncio.AbstractServer | None = None
         self._background: list[asyncio.Task[None]] = []
         self.child_servers: dict[tuple[str, str], FakeServer] = {}
-        """Servers started by this one. The key is ``(name, "")`` for a node and ``(name, address)`` for other hosts."""
+        """Servers that this server has started for other hosts. The key is ``(name, "")`` for a swarm node, and
+        ``(name, address)`` for a host outside the swarm.
+        """
         self._connections: dict[asyncio.Task[None], asyncio.StreamWriter] = {}
 
     async def start(self) -> None:
@@ -123,9 +129,9 @@ class FakeServer:
         return self.child_servers[node, ""].socket_path
 
     async def _start_standalone(self, name: str, address: str) -> str:
-        """Starts a simulated engine outside the swarm, or reuses it, and returns its socket path.
+        """Returns the socket path of a simulated engine on a host outside the swarm, starting the engine on first use.
 
-        It is a separate host even if a swarm node has the same name.
+        The host is a separate machine even if a swarm node has the same name.
         """
         child = self.child_servers.get((name, address))
         if child is None:

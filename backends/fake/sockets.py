@@ -18,7 +18,7 @@ from backends.fake.world import World
 from backends.model.load import ID_LENGTH
 from backends.model.node_reports import SocketChanges
 
-#: Listening ports by image; negative ones are bound to loopback only.
+#: Listening TCP ports by image. A negative number stands for a port that is bound to 127.0.0.1 only.
 _LISTENS = {
     "traefik": (80, 443),
     "traefik/whoami": (80,),
@@ -32,7 +32,7 @@ _LISTENS = {
     "prom/prometheus": (9090,),
     "prom/node-exporter": (9100,),
 }
-#: An external host whose name resolves.
+#: IP address and DNS name of a simulated host on the internet.
 OUTSIDE, OUTSIDE_NAME = "203.0.113.77", "pay.example.com"
 _ESTABLISHED, _CONNECTING, _TIME_WAIT = 1, 2, 6
 #: Seconds for which a closed connection is still listed.
@@ -51,9 +51,9 @@ class _SimulatedFlow(NamedTuple):
     network: str
     held: int
     pause: int = 0
-    """Seconds between short-lived connections; 0 for none."""
+    """Seconds between additional short-lived connections; 0 if there are only long-lived ones."""
     slot: int = 0
-    """Slot of the ``callee`` service's task that receives two thirds of the connections; 0 spreads them evenly."""
+    """Simulates uneven load: the server task in this slot gets two thirds of the connections. 0 spreads them evenly."""
     direct: bool = False
     """Whether the client service connects directly to task addresses instead of to the virtual IP."""
     resolves_once: bool = False
@@ -113,7 +113,7 @@ def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
             new = [
                 ("tcp", _socket(conn.local, conn.port), _socket(conn.remote, conn.remote_port), conn.state)
                 for conn in rows.get(key, ())
-                if conn.state != _CONNECTING  # the watcher does not report connection attempts
+                if conn.state != _CONNECTING  # the real metrics collector omits connection attempts
             ]
             by_container[key[:ID_LENGTH]] = SocketChanges(listens=tuple(ports), new=tuple(new))
     return by_container
@@ -194,7 +194,7 @@ def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> It
 
 
 def _task_endpoints(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns a service's running tasks on a network, ordered by slot."""
+    """Returns the endpoints that the running tasks of the service ``name`` have on a network, ordered by slot."""
     service = world.get("service", name)
     endpoints = []
     for task in world.tasks_of(service["ID"]) if service is not None else ():

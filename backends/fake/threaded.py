@@ -16,12 +16,12 @@ _T = TypeVar("_T")
 
 
 class ThreadedFakeServer:
-    """``FakeServer`` whose loop runs in a daemon thread, between ``start`` and ``stop``."""
+    """Runs a simulated Docker engine (``FakeServer``) with its own event loop in a daemon thread."""
 
     server_class = FakeServer
 
     def __init__(self, *args: Any, **options: Any) -> None:
-        """Takes the arguments of ``server_class``."""
+        """Passes all arguments on to the constructor of ``server_class``."""
         self.server = self.server_class(*args, **options)
         """The simulated server, which runs in the other thread. Use ``call`` to read or change its simulation."""
         self._loop: Future[asyncio.AbstractEventLoop] = Future()
@@ -46,7 +46,7 @@ class ThreadedFakeServer:
 
     def stop(self) -> None:
         """Stops the server and waits for its thread to exit."""
-        with contextlib.suppress(RuntimeError):  # it has already ended
+        with contextlib.suppress(RuntimeError):  # the event loop is already closed
             self._loop.result().call_soon_threadsafe(self._end.set)
         self._thread.join(timeout=5)
 
@@ -60,7 +60,7 @@ class ThreadedFakeServer:
         return self._result(self.call(lambda server: asyncio.run_coroutine_threadsafe(server.engine_of(node), loop)))
 
     async def simulate(self, function: Callable[[World], _T]) -> _T:
-        """Like ``call``, for a function of the simulated swarm and from another event loop."""
+        """Runs ``function`` on the simulated swarm in the server's thread, without blocking the caller's event loop."""
         return await asyncio.to_thread(self.call, lambda server: function(server.world))
 
     def call(self, function: Callable[[FakeServer], _T]) -> _T:
@@ -80,7 +80,10 @@ class ThreadedFakeServer:
         return self._result(done)
 
     def _result(self, done: Future[_T]) -> _T:
-        """Waits for work in the server's thread. A loop that is closing accepts work, but never runs it."""
+        """Waits for a future that the server's thread completes. Raises ``RuntimeError`` if that thread has exited.
+
+        The thread is checked because an event loop that is closing still accepts callbacks, but never runs them.
+        """
         while True:
             try:
                 return done.result(timeout=1.0)

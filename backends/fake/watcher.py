@@ -1,4 +1,4 @@
-"""Simulation of the watcher, the script that reports resource usage and connections from each node."""
+"""Simulates the metrics collector (watcher), the script that reports a node's resource usage and connections."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class FakeWatcher(FakeProgram):
         return msgspec.json.Encoder().encode_lines(reports)
 
     def _load(self, world: World) -> LoadReport:
-        # The world's clock may be frozen, but container usage keeps changing.
+        # Uses the real clock, so that resource usage keeps changing even if the simulation's clock is frozen.
         return load_report(world, self._node_id, time.monotonic(), self._request.load, self._cpu_times)
 
     def _traffic(self, world: World) -> TrafficReport:
@@ -82,7 +82,11 @@ class FakeWatcher(FakeProgram):
 
 
 def load_report(world: World, node_id: str, at: float, interval: float, cpu_times: dict[str, int]) -> LoadReport:
-    """Returns a node's counters. Updates ``cpu_times``, the CPU time of each container and of the node (``""``)."""
+    """Returns a simulated report of the resource usage of a node and its containers at the time ``at``.
+
+    ``cpu_times`` carries the cumulative CPU times from one call to the next, and is updated in place. Its keys are
+    short container IDs, and ``""`` for the whole node.
+    """
     node = world.nodes.get(node_id, {}).get("Description", {}).get("Resources", {})
     cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))
     containers = world.machine_of(node_id).containers
@@ -97,7 +101,10 @@ def load_report(world: World, node_id: str, at: float, interval: float, cpu_time
 
 
 def usage(container: Obj, at: float) -> ContainerCounters:
-    """Returns a running container's counters at the time ``at``. They fluctuate around its image's ``Profile``."""
+    """Returns simulated CPU, memory, network and disk counters for a running container at the time ``at``.
+
+    CPU and memory usage fluctuate around the values in the ``Profile`` of the container's image.
+    """
     profile, phase = profile_of(container["Config"]["Image"]), int(container["Id"][:4], 16)
     swing, elapsed = math.sin(at / 7 + phase) + math.sin(at / 3.1), at % 1_000_000
     # The first network carries the most traffic.

@@ -1,4 +1,4 @@
-"""Simulates the demo's Traefik: where it sends a request, and what the client gets."""
+"""Simulates the demo's Traefik reverse proxy: which task it forwards a request to, and the HTTP response."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.fake.endpoints import endpoint_index
 from backends.fake.engine_json import Obj
 from backends.fake.world import World
 
-#: The domain whose routed names point at the swarm, and for which Traefik has a certificate.
+#: The demo's public domain. Names in it resolve to the managers if Traefik routes them. Traefik has its certificate.
 _DOMAIN = "example.com"
 _DAY = 86400
 #: Returns the result of a connection from a container to an address and port, such as ``open``.
@@ -18,7 +18,11 @@ Connect = Callable[[Obj, str, int], str]
 
 
 class ProxiedRequest(NamedTuple):
-    """The status of a request, and the connection that the proxy's container ``sender`` made for it."""
+    """The outcome of a simulated HTTP request through Traefik.
+
+    ``status`` is the HTTP status. ``sender`` is the ID of the Traefik container that forwarded the request, and
+    ``dial`` has the address, port and result of its connection to the backend.
+    """
 
     status: int
     sender: str = ""
@@ -26,7 +30,7 @@ class ProxiedRequest(NamedTuple):
 
 
 def routed_service(world: World, host: str) -> Obj | None:
-    """Returns the service whose labels route a host name."""
+    """Returns the service that has a Traefik ``Host(…)`` rule for ``host`` in its labels, if there is one."""
     for service in world.services.values():
         labels = service["Spec"].get("Labels") or {}
         rules = (value for key, value in labels.items() if key.endswith(".rule"))
@@ -36,7 +40,7 @@ def routed_service(world: World, host: str) -> Obj | None:
 
 
 def public_addresses(world: World, name: str) -> list[str]:
-    """Resolves a name as the DNS servers of the nodes would."""
+    """Simulates public DNS: a host name that Traefik routes resolves to the managers, and any other to nothing."""
     managers = [one for one in world.nodes.values() if one["Spec"]["Role"] == "manager"]
     is_public = name.endswith(f".{_DOMAIN}") and routed_service(world, name) is not None
     return sorted(one["Status"]["Addr"] for one in managers) if is_public else []
@@ -52,7 +56,10 @@ def proxy_of(world: World, port: int) -> Obj | None:
 
 
 def proxied(world: World, proxy: Obj, host: str, connect: Connect) -> ProxiedRequest:
-    """Simulates a request to Traefik. Of all pairs of tasks, it takes one that works if there is one."""
+    """Simulates an HTTP request for ``host`` to the Traefik service ``proxy``.
+
+    Every Traefik task tries to connect to every backend task. The request succeeds if any of these connections does.
+    """
     index, service = endpoint_index(world), routed_service(world, host)
     labels = service["Spec"]["Labels"] if service is not None else {}
     ports = [value for key, value in labels.items() if key.endswith(".server.port") and re.fullmatch("[0-9]+", value)]
@@ -73,7 +80,7 @@ def proxied(world: World, proxy: Obj, host: str, connect: Connect) -> ProxiedReq
 
 
 def response(world: World, request: Obj, status: int) -> Obj:
-    """Returns the probe's result for a request that gets ``status``."""
+    """Returns the result of a simulated HTTP test that ended with ``status``, with the TLS certificate for HTTPS."""
     result: Obj = {
         "status": status,
         "received": 5120 if status == 200 else 19,

@@ -20,9 +20,9 @@ from backends.fake.engine_json import Obj, encode, swarm_id
 from backends.fake.http import HttpError
 from backends.wire import rfc3339
 
-#: Modifies a host's response to a network probe request.
+#: Simulates a network problem by modifying the result of a network test. Takes (test name, host name, result).
 NetworkFault = Callable[[str, str, Obj], None]
-#: Task states in which the address has been released, although the task still lists it.
+#: Final task states. In these, a task's IP addresses have been released, although the task still lists them.
 ENDED = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
 
 
@@ -51,9 +51,9 @@ class FakeHost:
     ahead: float = 0.0
     """Seconds by which the host's clock is ahead; affects the times in ``GET /info`` and in local events."""
     booted: float = 0.0
-    """Time of the last boot; 0 if it was weeks ago."""
+    """Time of the host's last boot; 0 stands for a boot several weeks ago."""
     system_log: list[tuple[float, str, str]] = field(default_factory=list)
-    """(time, ``engine`` or ``kernel``, message)."""
+    """Entries of the host's system log, as (time, source, message). The source is ``engine`` or ``kernel``."""
 
 
 class World:
@@ -66,7 +66,7 @@ class World:
         self.cluster: Obj | None = None
         """The response to ``GET /swarm``; ``None`` if there is no swarm."""
         self.unlock_key = "SWMKEY-1-simulated0simulated0simulated0simulated"
-        """Unlock key of locked managers."""
+        """The key that ``docker swarm unlock-key`` prints."""
         self.nodes: dict[str, Obj] = {}
         self.services: dict[str, Obj] = {}
         self.tasks: dict[str, Obj] = {}
@@ -81,15 +81,17 @@ class World:
         self.failing: list[tuple[str, int, str]] = []
         """(image prefix, exit code, error text) of images whose tasks fail when they start."""
         self.balancers: dict[tuple[str, str], str] = {}
-        """Load balancer addresses by network ID and host name."""
+        """IP address of each node's load balancer endpoint on an overlay network, by (network ID, host name)."""
         self._last_allocated: dict[str, int] = {}
         """Last address allocated on each swarm network; allocation continues after it."""
         self.sniffers: dict[str, list[Any]] = defaultdict(list)
-        """Active ``backends.fake.probe.Sniffer`` objects, which count overlay packets, by host name."""
+        """Running packet captures (``backends.fake.probe.Sniffer``) that count overlay packets, by host name."""
         self.followed: dict[int, list[tuple[str, str, Obj]]] = {}
-        """Where the most recent followed packets were seen, by their mark (``backends.fake.following``)."""
+        """For each recent test packet, the hosts and network namespaces in which it was seen. The key is the number
+        that identifies the packet. See ``backends.fake.following``.
+        """
         self.network_faults: list[NetworkFault] = []
-        """Active network faults; see the ``network_faults`` module."""
+        """Functions that inject network problems into the simulation; see the ``network_faults`` module."""
         self.index = 48_000
         self.changes = 0
         """Number of changes to objects so far, as counted by ``touch``. Used to detect outdated caches."""
@@ -119,11 +121,17 @@ class World:
         self.changes += 1
 
     def encode_row(self, kind: str, obj: Obj, render: Callable[[Obj], Obj]) -> bytes:
-        """Returns an object's entry in a list response. Benchmarks override this to cache it until ``touch``."""
+        """Returns the JSON for one object in a list response.
+
+        Benchmarks override this method to cache the JSON until ``touch`` is called for the object.
+        """
         return encode(render(obj))
 
     def new_object(self, key: str, age: float = 0.0, updated: float | None = None) -> Obj:
-        """Returns the fields common to swarm objects. The times are seconds ago; ``updated`` defaults to ``age``."""
+        """Returns the ID, version and timestamp fields of a new swarm object whose ID is ``key``.
+
+        ``age`` and ``updated`` are the seconds since its creation and its last update. ``updated`` defaults to ``age``.
+        """
         return {
             "ID": key,
             "Version": {"Index": self.next_index()},
@@ -171,7 +179,9 @@ class World:
         return next((h for h in self.hosts.values() if h.node_id == node_id), None)
 
     def machine_of(self, node_id: str) -> FakeHost:
-        """Like ``host_of``, but falls back to the first host, as for an engine that is not in a swarm."""
+        """Returns the host of a swarm node. For an unknown or empty node ID, as outside a swarm, returns the first
+        host.
+        """
         return self.host_of(node_id) or next(iter(self.hosts.values()))
 
     def container_of(self, task: Obj) -> tuple[FakeHost, Obj] | None:
@@ -211,7 +221,10 @@ class World:
         return used
 
     def address(self, network_id: str, requested: str = "") -> str | None:
-        """Returns a free address of a swarm network in CIDR form; ``None`` if it is full or has no subnet."""
+        """Allocates an IP address on a swarm network (``requested``, if given) and returns it in CIDR notation.
+
+        Returns ``None`` if the network is full or has no subnet.
+        """
         configs = self.networks[network_id]["IPAM"].get("Config") or []
         if not configs:
             return None
@@ -249,14 +262,17 @@ class World:
         host.bus.publish(_stamped(host, self._event(type_, action, key, attributes, "local", 0.0)))
 
     def emit_container(self, host: FakeHost, container: Obj, action: str, ago: float = 0.0, **more: str) -> None:
-        """Emits a container event with the image, name and labels, as the engine does. ``ago`` backdates it."""
+        """Emits a Docker event for a container, with its image, name and labels as attributes, like a real engine.
+
+        The event is dated ``ago`` seconds in the past.
+        """
         config = container["Config"]
         attributes = {**config["Labels"], "image": config["Image"], "name": container["Name"].removeprefix("/"), **more}
         host.bus.publish(_stamped(host, self._event("container", action, container["Id"], attributes, "local", ago)))
         self.touch("container", container["Id"])
 
     def emit_swarm(self, type_: str, action: str, key: str, attributes: Mapping[str, str], ago: float = 0.0) -> None:
-        """Emits a swarm event on every manager's engine. ``ago`` backdates it."""
+        """Emits a swarm-scope Docker event on every ready manager's engine, dated ``ago`` seconds in the past."""
         event = self._event(type_, action, key, attributes, "swarm", ago)
         for host in self.hosts.values():
             node = self.nodes.get(host.node_id)

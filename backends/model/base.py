@@ -47,9 +47,10 @@ class Key(NamedTuple):
 
 #: Label by which ``docker stack deploy`` marks a stack's objects.
 STACK_LABEL = "com.docker.stack.namespace"
-#: Labels of the configs that hold a stack's revisions and its lock. The values are the number and the stack's name.
+#: Labels on the configs in which dnet-tui stores a stack's deploy history and its deploy lock. Their values are the
+#: revision number and the stack's name, respectively.
 REVISION_LABEL, LOCK_LABEL = "dnet-tui.revision", "dnet-tui.lock"
-#: Label of a service whose stack is stopped. Its value is the replica count to start with, or ``global``.
+#: Label on the services of a stopped stack. Its value is the replica count to restore on start, or ``global``.
 STOPPED_LABEL = "dnet-tui.stopped"
 #: No node meets this constraint. It stops a global service, which has no replica count to set to 0.
 STOPPED_CONSTRAINT = "node.id==dnet-tui-stopped"

@@ -1,4 +1,4 @@
-"""Containers as a node's engine lists them (``GET /containers/json?all=true``)."""
+"""Data classes for containers, from ``GET /containers/json?all=true`` and ``GET /containers/ID/json``."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ class Attachment(Value, frozen=True, kw_only=True):
     aliases: tuple[str, ...] = ()
 
     def is_on(self, network_id: str, name: str) -> bool:
-        """Compares the network's ID, or its name for a container that never started and so lacks the ID."""
+        """Returns whether this endpoint is on the network with the given ID and name.
+
+        The name is compared only if the endpoint has no network ID, which is the case if its container never started.
+        """
         return self.network_id == network_id if self.network_id else self.network == name
 
 
@@ -73,7 +76,7 @@ class Container(Value, frozen=True, kw_only=True):
     """``starting``, ``healthy`` or ``unhealthy``; empty if there is no health check."""
     exit_code: int | None = None
     status: str = ""
-    """The engine's status text (``Up 2 days (healthy)``), as of the last listing."""
+    """The engine's status text, such as ``Up 2 days (healthy)``, as of the last time the containers were listed."""
     labels: dict[str, str] = {}
     ports: tuple[PortBinding, ...] = ()
     networks: tuple[Attachment, ...] = ()
@@ -138,7 +141,7 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     command: tuple[str, ...] = ()
     """Arguments after the entrypoint."""
     user: str = ""
-    """Empty for the image's default user, which is root if the image sets none."""
+    """The user that the container runs as; empty for the image's default user, which is root if the image sets none."""
     workdir: str = ""
     hostname: str = ""
     env: tuple[str, ...] = ()
@@ -175,5 +178,5 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     pids_limit: int = 0
     sysctls: dict[str, str] = {}
     ulimits: tuple[tuple[str, int, int], ...] = ()
-    """(name, soft, hard)."""
+    """(name, soft limit, hard limit) of each ulimit."""
     devices: tuple[str, ...] = ()

@@ -13,7 +13,7 @@ class EventSource(StrEnum):
 
     ENGINE = "engine"
     DERIVED = "derived"
-    """Inferred by comparing two successive listings, because Docker emits no events for tasks."""
+    """dnet-tui inferred the event by comparing two successive task lists, because Docker emits no task events."""
     GAP = "gap"
     """Marks a gap in the event log: events between this entry and the previous one may be missing."""
     STREAM = "stream"
@@ -24,11 +24,14 @@ class Event(Value, frozen=True, kw_only=True):
     """Entry of the event log: a Docker event, an event inferred by dnet-tui, or a marker for a gap in the stream."""
 
     time: float
-    """Timestamp by the originating engine's clock, for comparison with listings from the same engine."""
+    """Timestamp by the clock of the engine that reported the event, so that it can be compared with the times of that
+    engine's other responses.
+    """
     time_nano: int = 0
     """``time`` in nanoseconds, as reported by the engine; used to detect duplicates."""
     ahead: float = 0.0
-    """Seconds by which the originating clock is ahead of the local clock; 0 if unknown or within the measurement error.
+    """Seconds by which the reporting engine's clock is ahead of the local clock; 0 if that is unknown or within the
+    measurement error.
     """
     source: EventSource = EventSource.ENGINE
     scope: str = "local"
@@ -45,13 +48,16 @@ class Event(Value, frozen=True, kw_only=True):
     """ID of the node whose engine reported the event."""
     attributes: dict[str, str] = {}
     text: str = ""
-    """Description of a derived event or a marker, as a sentence fragment."""
+    """For an entry that dnet-tui added to the event log itself, its description as a sentence fragment."""
     severity: str = ""
-    """``ok``, ``chg``, ``warn``, ``err``, or empty for a routine event."""
+    """``ok``, ``chg`` (something is changing), ``warn``, ``err``, or empty for a routine event."""
 
     @classmethod
     def marker(cls, source: EventSource, at: float, node_id: str, text: str, **fields: Any) -> Event:
-        """Returns a marker for a gap in a node's event stream, or for its end or resumption. By default, a warning."""
+        """Returns an event log entry which notes that a node's event stream has a gap, has ended or has resumed.
+
+        Its severity is ``warn`` unless ``fields`` sets another.
+        """
         fields.setdefault("severity", "warn")
         return cls(time=at, time_nano=int(at * 1e9), source=source, node_id=node_id, text=text, **fields)
 

@@ -13,7 +13,7 @@ ID_LENGTH = 12
 NEAR_LIMIT = 0.9
 
 
-#: Fraction of time throttled by the CPU limit at which a container needs attention.
+#: A container is reported as a problem if its CPU limit throttles it for at least this fraction of the time.
 HEAVY_THROTTLING = 0.25
 
 
@@ -39,7 +39,8 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
     killed: int = 0
     """Number of processes OOM-killed since the container started."""
     partial: bool = False
-    """True if this is a sum with some values missing, so the real total is higher."""
+    """True if this is a sum over several containers and some of their metrics are missing, so the real total is higher.
+    """
 
     @property
     def network(self) -> float:
@@ -99,7 +100,7 @@ class NodeLoad(msgspec.Struct, frozen=True, kw_only=True):
     """The latest metrics of a node and its containers."""
 
     containers: Mapping[str, Load] = MappingProxyType({})
-    """Keyed by the first ``ID_LENGTH`` digits of the container ID."""
+    """Metrics of each container, keyed by the first ``ID_LENGTH`` digits of the container ID."""
     under_pressure: tuple[str, ...] = ()
     """Containers that are short of resources: near their memory limit, heavily throttled, or hit by an OOM kill."""
     cpu: float = 0.0
@@ -115,7 +116,7 @@ class NodeLoad(msgspec.Struct, frozen=True, kw_only=True):
     interval: float = 0.0
     """Seconds between samples."""
     cost: float = 0.0
-    """CPU cost of sampling on the node, in percent of one core."""
+    """CPU that collecting the metrics uses on the node, in percent of one core."""
     collector: str = ""
     """How the metrics are collected: by a ``python`` or ``awk`` script on the node, or from the ``docker`` stats API.
     """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.model.base import STACK_LABEL, Key, Kind, Value
 
-#: Drivers, and kinds of interface, that put a container on the physical network.
+#: Network drivers that attach a container directly to the physical network. The interface types have the same names.
 LAN_DRIVERS = ("macvlan", "ipvlan")
 
 
@@ -26,7 +26,7 @@ class Ipam(Value, frozen=True, kw_only=True):
 
 
 class Peer(Value, frozen=True, kw_only=True):
-    """A node that participates in an overlay, as known to this engine through gossip."""
+    """A node that is attached to an overlay network, as listed under ``Peers`` by ``docker network inspect``."""
 
     name: str
     address: str
@@ -36,7 +36,7 @@ class Endpoint(Value, frozen=True, kw_only=True):
     """Endpoint of a container or load balancer on a network, from ``GET /networks/ID`` on its node."""
 
     container_id: str
-    """Empty for a load balancer (``lb-…``)."""
+    """ID of the container; empty if this is the endpoint of the network's load balancer (``lb-…``)."""
     name: str
     endpoint_id: str = ""
     mac: str = ""

@@ -49,7 +49,7 @@ class Node(Value, frozen=True, kw_only=True):
     nano_cpus: int = 0
     memory: int = 0
     generic: tuple[tuple[str, int], ...] = ()
-    """(kind, count) for each of the node's generic resources."""
+    """(resource name, count) of each generic resource that the node advertises, such as ``("GPU", 2)``."""
     labels: dict[str, str] = {}
     engine_labels: dict[str, str] = {}
     plugins: tuple[Plugin, ...] = ()
@@ -72,5 +72,5 @@ class Node(Value, frozen=True, kw_only=True):
 
     @property
     def takes_tasks(self) -> bool:
-        """True if the scheduler may place new tasks here."""
+        """True if the scheduler may place new tasks on this node."""
         return self.state == "ready" and self.availability == "active"

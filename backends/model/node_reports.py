@@ -22,18 +22,18 @@ class ContainerCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     memory: int
     """Memory usage in bytes, excluding the page cache."""
     memory_limit: int = 0
-    """In bytes; 0 if unlimited."""
+    """Memory limit in bytes; 0 if unlimited."""
     cpu_limit: float = 0.0
-    """Percent of one core; 0 if unlimited."""
+    """CPU limit in percent of one core; 0 if unlimited."""
     received: int = 0
     sent: int = 0
     read: int = 0
     written: int = 0
     processes: int = 0
     periods: int = 0
-    """Number of periods in which the CPU limit was enforced."""
+    """Number of CPU quota periods that have elapsed (``nr_periods`` in the cgroup's ``cpu.stat``)."""
     throttled: int = 0
-    """Number of periods in which the container was throttled."""
+    """Number of CPU quota periods in which the container was throttled (``nr_throttled``)."""
     killed: int = 0
     """Processes killed by the OOM killer."""
 
@@ -47,7 +47,7 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     memory: int
     """Total memory in bytes."""
     memory_used: int
-    """Bytes that are not available to new processes."""
+    """Memory in use, in bytes: the total minus what is available to new processes."""
     disk: int = 0
     """Size in bytes of the file system with Docker's data; 0 if unreadable."""
     disk_free: int = 0
@@ -57,7 +57,10 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free) in bytes of the fuller of two disks: Docker's and containerd's. (0, 0) if unknown."""
+        """(size, free space) in bytes of Docker's data file system or containerd's, whichever is fuller.
+
+        Returns (0, 0) if either could not be measured, unless the other one is nearly full.
+        """
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
         size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)
@@ -72,11 +75,11 @@ class LoadReport(msgspec.Struct, frozen=True):
     """
 
     at: float
-    """The node's monotonic time in seconds."""
+    """Time of the sample in seconds, by the node's monotonic clock."""
     every: float
     """Seconds until the next sample."""
     cost: float
-    """CPU used by the watcher since the previous report, in percent of one core."""
+    """CPU used by the metrics collector itself since the previous report, in percent of one core."""
     node: NodeCounters
     changed: dict[str, ContainerCounters] = {}
     gone: tuple[str, ...] = ()
@@ -114,9 +117,9 @@ class TrafficReport(msgspec.Struct, frozen=True):
     cost: float
     changed: dict[str, SocketChanges] = {}
     gone: tuple[str, ...] = ()
-    """Containers that have stopped."""
+    """IDs of the containers that have stopped since the previous report."""
     more: bool = False
-    """True if the watcher has not read all containers yet, and the rest follow in further reports."""
+    """True if the sockets of some containers have not been read yet. They follow in later reports."""
 
 
 class ProcessInfo(msgspec.Struct, array_like=True, frozen=True, gc=False):
@@ -138,20 +141,20 @@ class ProcessReport(msgspec.Struct, frozen=True):
 
 
 class Hello(msgspec.Struct, frozen=True):
-    """First message from any part of dnet-tui's program on a node."""
+    """The first message that a dnet-tui script, such as the metrics collector, sends after it starts on a node."""
 
     by: str
-    """The interpreter: ``python`` or ``awk``; empty if the program could not be started."""
+    """The interpreter that runs the script: ``python`` or ``awk``; empty if the script could not be started."""
     cgroups: int = 2
     """The cgroup version."""
     order: str = "little"
     """The node's byte order, which is needed to decode the IP addresses in ``/proc/net/tcp``."""
     hidden: bool = False
-    """Whether ``/proc`` hides other users' processes, and with them their network metrics."""
+    """True if ``/proc`` hides other users' processes, so that the containers' network counters cannot be read."""
     sudo: bool = False
-    """Whether the program runs through ``sudo``."""
+    """True if the script runs through ``sudo``."""
     denied: bool = False
-    """True if the program was not started because it needs root."""
+    """True if the script was not started because it needs root privileges."""
 
 
 class WatcherMessage(msgspec.Struct, frozen=True):
@@ -164,25 +167,25 @@ class WatcherMessage(msgspec.Struct, frozen=True):
 
 
 class WatchRequest(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="do", tag="watch"):
-    """Tells a node's watcher (the program that collects metrics there) what to collect and how often.
+    """Tells the metrics collector on a node what to collect and how often.
 
-    The request is sent as one JSON line on the watcher's stdin. The watcher exits at EOF, or after ``SILENCE`` seconds
-    without input.
+    The request is sent as one JSON line on the collector's stdin. The collector exits at EOF, or after ``SILENCE``
+    seconds without input.
     """
 
     load: float = 0.0
     """Minimum seconds between metric samples; 0 disables metrics."""
     traffic: float = 0.0
-    """Minimum seconds between socket reads; 0 disables them."""
+    """Minimum seconds between reads of the containers' socket tables; 0 disables socket reports."""
     processes: str = ""
     """Short ID of the container whose process list is reported with each metric sample."""
     folder: str = ""
     """Docker's data directory, whose file system is measured."""
     images: str = ""
-    """containerd's image directory, if different; its file system is measured too."""
+    """containerd's image directory, if images are stored outside ``folder``. Its file system is measured too."""
 
 
-#: Seconds without input before the watcher exits: its connection is dead.
+#: After this many seconds without input, the metrics collector assumes that its connection is dead, and exits.
 SILENCE = 60.0
 
 read_report = msgspec.json.Decoder(WatcherMessage).decode

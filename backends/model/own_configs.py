@@ -1,4 +1,7 @@
-"""How to recognize the configs that hold a stack's revisions and its lock. Lists and counts leave them out."""
+"""Identifies the swarm configs that dnet-tui creates for its own use, which are hidden from lists and counts.
+
+A *revision* config records one deploy of a stack. A *lock* config prevents concurrent deploys of a stack.
+"""
 
 from __future__ import annotations
 
@@ -7,21 +10,24 @@ import re
 from backends.model.base import LOCK_LABEL, REVISION_LABEL
 from backends.model.storage import Config
 
-#: Label of a revision that says how its rollout ended.
+#: Label on a revision config. Its value is the status of that deploy, such as ``deployed`` or ``failed``.
 STATUS_LABEL = f"{REVISION_LABEL}.status"
-#: Seconds without a renewal after which a lock counts as abandoned.
+#: A stack's deploy lock counts as abandoned if it has not been renewed for this many seconds.
 LOCK_EXPIRY = 60.0
 _NAME = r"dnet-tui\.(.+)\.(?:lock|revision-([0-9]{1,9}))"
 
 
 def parse_own_name(name: str) -> tuple[str, str] | None:
-    """Returns the stack and the revision number (empty for a lock) in a config's name; ``None`` for other names."""
+    """Parses the name of a config that dnet-tui created into (stack, revision number); ``None`` for other names.
+
+    ``dnet-tui.shop.revision-3`` gives ``("shop", "3")``, and ``dnet-tui.shop.lock`` gives ``("shop", "")``.
+    """
     match = re.fullmatch(_NAME, name) if name.startswith("dnet-tui.") else None
     return (match[1], match[2] or "") if match else None
 
 
 def is_own_config(config: Config) -> bool:
-    """Returns whether a config is a revision or a lock."""
+    """Returns whether dnet-tui created a config to record a stack's deploy, or to lock a stack during a deploy."""
     parsed = parse_own_name(config.name)
     if parsed is None:
         return False

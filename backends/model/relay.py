@@ -1,4 +1,8 @@
-"""How to recognize the temporary objects that dnet-tui itself creates. Lists, findings and alarms leave them out."""
+"""Labels and names that identify the temporary Docker objects that dnet-tui creates to get access to nodes.
+
+Most belong to the relay service, the temporary swarm service through which dnet-tui reaches nodes without SSH. These
+objects are hidden from lists, and never reported as problems or alarms.
+"""
 
 from __future__ import annotations
 
@@ -6,31 +10,36 @@ from collections.abc import Mapping
 
 from backends.model.base import Value
 
-#: Label of helper containers, of the relay service's containers, and of their imported images.
+#: Label on the temporary containers that dnet-tui runs on nodes, and on the images that it imports for them.
 HELPER = "dnet-tui.helper"
-#: Label of everything that a relay service creates. Its value is the ID of the run, which ends with its hub container.
+#: Label on every object created for the relay service. Its value identifies one run of the relay, which lasts until the
+#: relay container on the manager (hub) exits.
 RUN_LABEL = "dnet-tui.relay"
-#: Labels of its services: the ID of the node that is served, the ID of the hub's node, and who started it.
+#: Labels on a relay service. Their values are the ID of the node that it gives access to, the ID of the manager that
+#: runs the relay container (hub), and the user who started it.
 NODE_LABEL, HUB_LABEL, USER_LABEL = f"{RUN_LABEL}.node", f"{RUN_LABEL}.hub", f"{RUN_LABEL}.user"
-#: Start of the name of everything that a relay service creates.
+#: Name prefix of every object created for the relay service.
 NAME_PREFIX = "dnet-tui-relay-"
 
 
 class RelayService(Value, frozen=True, kw_only=True):
-    """The service that carries a relay service to one node. It may be a colleague's, or a leftover."""
+    """A temporary swarm service that dnet-tui starts to reach one node without SSH.
+
+    It may belong to another user's dnet-tui session, or be left over from a session that has ended.
+    """
 
     id: str
     name: str = ""
     run: str = ""
     node_id: str = ""
-    """ID of the node that it serves."""
+    """ID of the node that this service gives access to."""
     hub_node_id: str = ""
     user: str = ""
     image: str = ""
-    """The image that its task borrows."""
+    """The image that the service's task runs. dnet-tui reuses an image that is already on the node."""
     created: float | None = None
 
 
 def is_relay(name: str, labels: Mapping[str, str]) -> bool:
-    """Returns whether a service, network or config belongs to a relay service."""
+    """Returns whether dnet-tui created a service, network or config in order to reach nodes without SSH."""
     return RUN_LABEL in labels and name.startswith(NAME_PREFIX)

@@ -26,7 +26,7 @@ class HostInterface:
     addresses: tuple[str, ...] = ()
     """Addresses in CIDR form, e.g. ``10.20.0.11/16``, excluding link-local addresses."""
     mtu: int = 0
-    """In bytes; 0 if unknown."""
+    """MTU in bytes; 0 if unknown."""
     up: bool = True
 
 
@@ -43,7 +43,7 @@ class NodeRoutes:
     default_interface: str = ""
     """Interface used by the default route."""
     addresses: tuple[str, ...] = ()
-    """All of its own addresses, also those on ``lo`` or outside every subnet, such as a floating IP."""
+    """All IP addresses of the node, including those on ``lo`` or outside its subnets, such as a floating IP."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class KnownRoutes:
 
     machines: tuple[NodeRoutes, ...] = ()
     missing: tuple[tuple[str, str], ...] = ()
-    """(host name, short reason) for each unchecked node, sorted by name."""
+    """(host name, short reason) for each node whose routes could not be read, sorted by name."""
     at: float | None = None
     """Time of the last query in seconds since the epoch; ``None`` if there was none."""
 

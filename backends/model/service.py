@@ -7,14 +7,18 @@ from enum import StrEnum
 
 from backends.model.base import STACK_LABEL, STOPPED_CONSTRAINT, STOPPED_LABEL, Key, Kind, Value
 
-#: Label of a temporary copy of a service, and of its container. Its value is the name of the original.
+#: Label on a temporary copy of a service, which dnet-tui creates to run a one-off command, and on the copy's container.
+#: Its value is the name of the original service.
 ONE_OFF_LABEL = "dnet-tui.copy-of"
-#: The label in which the CLI stores the image name from the file.
+#: The label in which ``docker stack deploy`` stores the image name as written in the Compose file.
 IMAGE_LABEL = "com.docker.stack.image"
 
 
 def is_pinned(image: str, labels: Mapping[str, str]) -> bool:
-    """Returns whether a service's image was given by digest, so that it has no tag to follow or must not follow it."""
+    """Returns whether the user pinned a service's image to a digest, in which case it must not be updated by tag.
+
+    That is the case if the image has a digest but no tag, or if the Compose file specified the digest.
+    """
     name, at, _ = image.partition("@")
     return "@" in labels.get(IMAGE_LABEL, "") or (bool(at) and ":" not in name.rpartition("/")[2])
 
@@ -44,7 +48,7 @@ class PublishedPort(Value, frozen=True, kw_only=True):
 
 
 class VirtualIP(Value, frozen=True, kw_only=True):
-    """Address of a service on one network, in CIDR form as the engine gives it (``10.0.9.2/24``)."""
+    """A service's virtual IP on one network, in CIDR notation, such as ``10.0.9.2/24``."""
 
     network_id: str
     address: str
@@ -82,7 +86,7 @@ class Resources(Value, frozen=True, kw_only=True):
     reserve_cpu: int = 0
     reserve_memory: int = 0
     reserve_generic: tuple[tuple[str, int], ...] = ()
-    """(kind, count) of generic resources, as configured on the nodes: ``("GPU", 2)``."""
+    """(resource name, count) of each reserved generic resource, such as ``("GPU", 2)``."""
 
 
 class RestartPolicy(Value, frozen=True, kw_only=True):
@@ -116,7 +120,7 @@ class Healthcheck(Value, frozen=True, kw_only=True):
 
 
 class UpdateStatus(Value, frozen=True, kw_only=True):
-    """Status of the last rollout.
+    """Status of a service's most recent rolling update or rollback.
 
     ``state`` is reported by the engine: ``updating``, ``paused``, ``completed``, ``rollback_started``,
     ``rollback_paused`` or ``rollback_completed``.
@@ -143,9 +147,11 @@ class Service(Value, frozen=True, kw_only=True):
     desired: int = 0
     """Desired number of tasks. Like ``running``, it is counted by the engine (``ServiceStatus``)."""
     completed: int = 0
-    """Completed tasks of a job."""
+    """Number of completed tasks, if the service is a job."""
     has_counts: bool = False
-    """True if the engine sent ``ServiceStatus``; without it, counts come from tasks."""
+    """True if the engine's response included task counts (``ServiceStatus``). Otherwise, dnet-tui counts the service's
+    tasks itself.
+    """
     labels: dict[str, str] = {}
     container_labels: dict[str, str] = {}
     ports: tuple[PublishedPort, ...] = ()
@@ -164,9 +170,9 @@ class Service(Value, frozen=True, kw_only=True):
     cap_drop: tuple[str, ...] = ()
     mounts: tuple[MountSpec, ...] = ()
     configs: tuple[tuple[str, str], ...] = ()
-    """(config name, path in the container)."""
+    """(config name, path in the container) of each config that the service uses."""
     secrets: tuple[tuple[str, str], ...] = ()
-    """(secret name, file name under /run/secrets)."""
+    """(secret name, file name under /run/secrets) of each secret that the service uses."""
     config_ids: tuple[str, ...] = ()
     secret_ids: tuple[str, ...] = ()
     constraints: tuple[str, ...] = ()
@@ -198,7 +204,10 @@ class Service(Value, frozen=True, kw_only=True):
 
     @property
     def is_one_off(self) -> bool:
-        """True for a temporary copy of another service. Its state never needs attention."""
+        """True if this is a temporary copy of another service, created by dnet-tui to run a one-off command.
+
+        The state of such a copy is never reported as a problem.
+        """
         return ONE_OFF_LABEL in self.labels
 
     @property
@@ -207,7 +216,7 @@ class Service(Value, frozen=True, kw_only=True):
 
     @property
     def is_stopped(self) -> bool:
-        """True if the service was stopped with its stack, and has not been scaled up since."""
+        """True if dnet-tui stopped the service as part of stopping its stack, and it has not been scaled up since."""
         return STOPPED_LABEL in self.labels and (self.replicas == 0 or STOPPED_CONSTRAINT in self.constraints)
 
     @property

@@ -1,4 +1,4 @@
-"""Snapshot: the complete known state at one point in time, as an immutable value."""
+"""Defines ``Snapshot``, an immutable record of everything that is known about a cluster at one point in time."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class LinkState(StrEnum):
     CONNECTING = "connecting"
     LIVE = "live"
     STALE = "stale"
-    """The engine has stopped responding; the data shown dates from ``Link.since``."""
+    """The engine has stopped responding, so the data shown is out of date. ``Link.since`` is when that began."""
     DENIED = "denied"
     UNREACHABLE = "unreachable"
     """The engine has never responded in this session."""
@@ -36,7 +36,7 @@ class Link(Value, frozen=True, kw_only=True):
     """The state of dnet-tui's connection to one Docker engine."""
 
     endpoint: str
-    """Address for display: ``unix:///var/run/docker.sock``."""
+    """The engine's address for display, such as ``unix:///var/run/docker.sock``."""
     node_id: str = ""
     state: LinkState = LinkState.CONNECTING
     since: float = 0.0
@@ -66,10 +66,13 @@ class NetworkCheckFault(Value, frozen=True, kw_only=True):
 
 
 class Caches(dict[Callable[[], Any], Any]):
-    """The caches of one cluster, each stored under the function that creates it. ``caches[make]`` creates on first use.
+    """The caches of one cluster, keyed by the factory function that creates each cache.
 
-    A cache must check its inputs, because it serves every snapshot of the cluster, including those that plans derive.
-    It should not refer to a snapshot: that cycle would keep a closed cluster in memory until a full garbage collection.
+    ``caches[make]`` calls ``make()`` on first use, and returns the same cache from then on.
+
+    All snapshots of the cluster share these caches, including the hypothetical snapshots built to preview a change. A
+    cache must therefore check that an entry was computed from the current inputs. It should not hold a reference to a
+    snapshot: that reference cycle would keep a closed cluster in memory until a full garbage collection.
     """
 
     def __missing__(self, make: Callable[[], Any]) -> Any:
@@ -86,12 +89,12 @@ class Snapshot:
 
     taken: float = 0.0
     link: Link = field(default_factory=lambda: Link(endpoint=""))
-    """Connection to the primary engine, the one that dnet-tui was started on."""
+    """Connection to the primary engine: the engine that dnet-tui connected to at startup, or after a failover."""
     links: Mapping[str, Link] = field(default_factory=_empty)
-    """Connections to engines of other nodes by node ID."""
+    """Connections to the engines of the other nodes, by node ID."""
     engine: EngineInfo | None = None
     engines: Mapping[str, EngineInfo] = field(default_factory=_empty)
-    """``docker info`` of each node's engine by node ID, except for the engine that dnet-tui was started on."""
+    """``docker info`` of the other nodes' engines, by node ID. ``engine`` holds that of the primary engine."""
     clocks: Mapping[str, ClockOffset] = field(default_factory=_empty)
     """Clock offsets of the engines that responded, by node ID (an empty ID on a standalone engine)."""
     swarm: Swarm | None = None
@@ -99,9 +102,9 @@ class Snapshot:
     """Why swarm objects are unavailable or stale (the node is a worker, has no quorum or is locked); empty otherwise.
     """
     failover: str = ""
-    """Says to which manager dnet-tui last switched, and why; empty if it never has.
+    """A message that says which manager dnet-tui last failed over to, and why; empty if there was no failover.
 
-    That manager's engine is then the primary one: ``link``, ``engine`` and ``node_id`` describe it.
+    After a failover, ``link``, ``engine`` and ``node_id`` describe the new manager's engine.
     """
     nodes: Mapping[str, Node] = field(default_factory=_empty)
     services: Mapping[str, Service] = field(default_factory=_empty)
@@ -115,38 +118,51 @@ class Snapshot:
     stacks: Mapping[str, Stack] = field(default_factory=_empty)
     """Stacks by name, derived from the objects' stack labels."""
     own_configs: Mapping[str, Config] = field(default_factory=_empty)
-    """The revisions and locks of all stacks, by ID. They are not in ``configs``."""
+    """The swarm configs in which dnet-tui stores each stack's deploy history and deploy lock, by ID. They are left out
+    of ``configs``.
+    """
     relays: Mapping[str, RelayService] = field(default_factory=_empty)
-    """The services of all relay services, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
+    """The temporary swarm services that dnet-tui starts to reach nodes without SSH (relay services), by ID.
+
+    They are left out of ``services``, and their tasks are left out of ``tasks``.
+    """
     relays_seen: Mapping[str, RelayService] = field(default_factory=_empty)
-    """The latest ``relays``, for the events that name them. Removed ones stay, in the order of their removal."""
+    """Like ``relays``, but also keeps recently removed services, in the order of their removal. Used to describe Docker
+    events that refer to a service that no longer exists.
+    """
     relay_networks: Mapping[str, Network] = field(default_factory=_empty)
-    """The overlays of all relay services, by ID. They are not in ``networks``."""
+    """The temporary overlay networks of the services in ``relays``, by ID. They are left out of ``networks``."""
     relay_ids: frozenset[str] = frozenset()
-    """IDs of the links' containers and images that events have named. Some later events have only the ID."""
+    """IDs of the temporary containers and images that dnet-tui creates to reach nodes without SSH.
+
+    Their Docker events are hidden. The IDs are remembered because some events carry only an ID, and no labels.
+    """
     load: Mapping[str, NodeLoad] = field(default_factory=_empty)
     """Latest metrics of nodes and their containers, by node ID."""
     killed: Mapping[str, float] = field(default_factory=_empty)
     """Time of the last OOM kill, by service ID, or by container ID for standalone containers."""
     network_faults: tuple[NetworkCheckFault, ...] = ()
-    """Faults found by the most recent health check of the swarm's networks."""
+    """Problems found by the most recent health check of the swarm's networks."""
     listed: Mapping[Kind, float] = field(default_factory=_empty)
     """Time at which all objects of each kind were last fetched. Kinds that were never requested are absent."""
     tasks_of: Mapping[str, float] = field(default_factory=_empty)
-    """Time of the last listing of a service's tasks, by service ID."""
+    """Time at which each service's tasks were last fetched, by service ID."""
     listed_on: Mapping[tuple[Kind, str], float] = field(default_factory=_empty)
     """Time at which a node's objects of one kind, such as its containers, were last fetched, by (kind, node ID)."""
     as_of: Mapping[Key, float] = field(default_factory=_empty)
-    """Time of each object's last update from an event or partial listing, if later than the last full listing.
+    """For each object that was updated after the last full list of its kind was fetched, the time of that update.
 
-    Removed objects stay here until the next full listing, so that a response still in flight does not resurrect them.
+    Such updates come from Docker events or filtered list requests. Removed objects keep their entry until the next full
+    list arrives, so that an older response that is still in flight does not bring them back.
     """
     caches: Caches = field(default_factory=Caches, repr=False)
-    """Values computed from this cluster's snapshots. Not part of the state; ``replace`` passes it on."""
+    """Cached values computed from this cluster's snapshots. They are not cluster state: a snapshot copied with
+    ``dataclasses.replace`` shares the same caches.
+    """
 
     @property
     def node_id(self) -> str:
-        """Swarm node ID of the engine that dnet-tui was started on; empty outside a swarm."""
+        """Swarm node ID of the primary engine, which ``engine`` describes; empty if that engine is not in a swarm."""
         return self.engine.swarm.node_id if self.engine else ""
 
     def node_name(self, node_id: str) -> str:
@@ -158,16 +174,16 @@ class Snapshot:
 
     @property
     def is_manager(self) -> bool:
-        """True if the engine that dnet-tui was pointed at is a manager of an active swarm."""
+        """True if the primary engine, which ``engine`` describes, is a manager of an active swarm."""
         return bool(self.engine and self.engine.swarm.control_available)
 
     @property
     def in_swarm(self) -> bool:
-        """True if the engine that dnet-tui connected to at startup is a swarm member."""
+        """True if the primary engine, which ``engine`` describes, is a member of a swarm."""
         return bool(self.engine and self.engine.swarm.state not in ("", "inactive"))
 
 
-#: State before the first response.
+#: The initial snapshot, used until the engine's first response arrives.
 EMPTY = Snapshot()
 
 
@@ -178,7 +194,7 @@ class Changes:
     keys: frozenset[Key] = frozenset()
     """Objects that were added, changed or removed."""
     kinds: frozenset[Kind] = frozenset()
-    """Kinds that have a changed object or were listed for the first time."""
+    """Object types (such as service or node) in which an object changed, or which were fetched for the first time."""
     links: bool = False
     """True if the state of an engine connection, the engine's info, ``manager_problem`` or ``relays`` changed."""
     events: int = 0

@@ -39,12 +39,16 @@ class Image(Value, frozen=True, kw_only=True):
     ancestors: tuple[str, ...] = ()
     """IDs of the ancestor images, parent first. Untagged ancestors do not appear in the image list themselves."""
     ancestor_missing: bool = False
-    """True if the parent of the oldest ancestor was removed, which the containerd store allows."""
+    """True if the last image in ``ancestors`` has a parent image that was removed. The containerd image store allows
+    removing a parent image.
+    """
     size: int = 0
     labels: dict[str, str] = {}
     created: float | None = None
     platforms: tuple[str, ...] | None = None
-    """Platforms stored locally, such as ``linux/arm/v7``; ``None`` unless they were fetched to plan a change."""
+    """Platforms for which the node stores this image, such as ``linux/arm/v7``. Usually ``None``, because they are
+    fetched only to preview a change.
+    """
 
     @property
     def id(self) -> str:
@@ -57,7 +61,7 @@ class Image(Value, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        """First tag, else first digest reference, else the short ID."""
+        """The image's display name: its first tag, or else its first digest reference, or else its short ID."""
         return (self.tags or self.digests or (self.image_id.removeprefix("sha256:")[:12],))[0]
 
     @property
@@ -121,7 +125,7 @@ class Stack(Value, frozen=True, kw_only=True):
     configs: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
     own_configs: tuple[str, ...] = ()
-    """The configs that hold its revisions."""
+    """IDs of the swarm configs in which dnet-tui stores the stack's deploy history (its revisions)."""
     created: float | None = None
     """Creation time of the stack's oldest service."""
 

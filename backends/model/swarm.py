@@ -6,14 +6,14 @@ from backends.model.base import Key, Kind, Value
 
 
 class ClockOffset(Value, frozen=True, kw_only=True):
-    """Measured offset of an engine's clock: ``ahead`` ± ``error``, both in seconds."""
+    """Measured difference between a Docker engine's clock and the local clock: ``ahead`` ± ``error``, in seconds."""
 
     ahead: float
-    """Seconds by which the engine's clock is ahead of ours; negative if it is behind."""
+    """Seconds by which the engine's clock is ahead of the local clock; negative if it is behind."""
     error: float
     """Maximum measurement error; at least half the round-trip time."""
     at: float
-    """Time of the measurement, by our clock."""
+    """Time of the measurement, by the local clock."""
 
     @property
     def significant(self) -> float:
@@ -56,18 +56,18 @@ class SwarmMembership(Value, frozen=True, kw_only=True):
     """``inactive``, ``pending``, ``active``, ``error`` or ``locked``."""
     control_available: bool = False
     error: str = ""
-    """Set when the swarm has no quorum, even though ``control_available`` stays true (observed on engines 20.10 and
-    28.5).
+    """The engine's error message if the swarm has lost its quorum. ``control_available`` stays true in that case
+    (observed on Docker 20.10 and 28.5).
     """
     managers: int = 0
     nodes: int = 0
     cluster_id: str = ""
     remote_managers: tuple[tuple[str, str], ...] = ()
-    """(node id, ``address:port``) of the managers that a worker knows."""
+    """(node ID, ``address:port``) of each manager that this node knows about."""
 
 
 class EngineInfo(Value, frozen=True, kw_only=True):
-    """Info of one engine (``GET /info`` and ``GET /version``)."""
+    """System information about one Docker engine, from ``GET /info`` and ``GET /version``."""
 
     id: str = ""
     name: str = ""
@@ -120,7 +120,7 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     swap_limit: bool = True
     pids_limit: bool = True
     default_address_pools: tuple[tuple[str, int], ...] = ()
-    """(base, size) of configured address pools."""
+    """(base CIDR, subnet prefix length) of each entry in the daemon's ``default-address-pools`` setting."""
     firewall: str = ""
     rootless: bool = False
     system_time: float | None = None

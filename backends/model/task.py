@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model.base import Key, Kind, Value
 from backends.model.service import Resources
 
-#: States of a task that has ended (swarmkit ``api.TaskState``, terminal ones).
+#: States of a task that has ended: the terminal values of swarmkit's ``api.TaskState``.
 ENDED = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
 #: States of a task whose container has not started yet.
 BEFORE_RUNNING = frozenset({"new", "allocated", "pending", "assigned", "accepted", "preparing", "ready", "starting"})
@@ -17,7 +17,7 @@ HOLDING = frozenset({"assigned", "accepted", "preparing", "ready", "starting", "
 
 
 class TaskAttachment(Value, frozen=True, kw_only=True):
-    """Endpoint of a task on one network; addresses in CIDR form."""
+    """A task's endpoint on one network. The addresses are in CIDR notation."""
 
     network_id: str
     network_name: str = ""
@@ -37,7 +37,7 @@ class Task(Value, frozen=True, kw_only=True):
     slot: int = 0
     """Replica number within the service; 0 for tasks of global services."""
     iteration: int = 0
-    """The job iteration that the task belongs to."""
+    """For a task of a job, the number of the job run that it belongs to (``JobIteration``)."""
     state: str = "new"
     desired_state: str = "running"
     message: str = ""
@@ -69,7 +69,7 @@ class Task(Value, frozen=True, kw_only=True):
     def holds_resources(self) -> bool:
         """True if the task still occupies resources and ports on its node.
 
-        A task that was told to stop keeps them until it has actually ended.
+        A task that is shutting down keeps its resources and ports until it has actually ended.
         """
         return self.state in HOLDING
 

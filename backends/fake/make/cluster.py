@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.world import World
 
-#: Self-signed certificate used nowhere else; only its validity dates are replaced.
+#: A dummy self-signed certificate. ``_root_certificate`` replaces its validity dates, which are in ``_TIMES``.
 _CERTIFICATE = base64.b64decode(
     "MIIBfDCCASGgAwIBAgIUBLl3A1ox/UdaP1/VhhnewNgsckAwCgYIKoZIzj0EAwIwEzERMA8GA1UEAwwIc3dhcm0tY2EwHhcN"
     "MjYxMTI0MTAzODQ5WhcNMzYxMTIxMTAzODQ5WjATMREwDwYDVQQDDAhzd2FybS1jYTBZMBMGByqGSM49AgEGCCqGSM49AwEH"

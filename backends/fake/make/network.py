@@ -7,10 +7,10 @@ from backends.fake.world import FakeHost, World
 
 
 def store_network(world: World, host: FakeHost | None, key: str, subnet: str, request: Obj, age: float = 0.0) -> str:
-    """Adds a network to ``host``, or to the swarm if that is ``None``, and returns its ID, ``key``.
+    """Adds a network with the ID ``key`` and returns that ID. The network is swarm-scoped if ``host`` is ``None``.
 
     ``request`` is the body of ``POST /networks/create``, and ``subnet`` is the network's first subnet, if it has one.
-    An overlay gets the next free VNI.
+    An overlay network gets the next free VXLAN ID.
     """
     ipam, options = request.get("IPAM") or {}, dict(request.get("Options") or {})
     first, *more = ipam.get("Config") or [{}]
@@ -49,7 +49,10 @@ def store_network(world: World, host: FakeHost | None, key: str, subnet: str, re
 def add_network(
     world: World, name: str, subnet: str, *, stack: str = "", age: float = 0.0, key: str = "", **fields: object
 ) -> str:
-    """Adds a swarm network and returns its ID. ``fields`` are those of the create request, in lower case."""
+    """Adds a swarm network and returns its ID.
+
+    ``fields`` sets fields of the ``POST /networks/create`` body by their lowercase names, as in ``attachable=True``.
+    """
     request = {"Name": name, "Driver": "overlay", "Labels": {"com.docker.stack.namespace": stack} if stack else {}}
     return store_network(world, None, key or swarm_id(f"network/{name}"), subnet, request | _request(fields), age)
 
@@ -57,7 +60,7 @@ def add_network(
 def add_local_network(
     world: World, host: FakeHost, name: str, subnet: str = "", *, age: float = 41 * 86400.0, **fields: object
 ) -> str:
-    """Like ``add_network``, for a network of one host."""
+    """Adds a local network to ``host`` and returns its ID. ``fields`` works as in ``add_network``."""
     request = {"Name": name, "Driver": "bridge"} | _request(fields)
     return store_network(world, host, hex_id(f"{host.name}/network/{name}"), subnet, request, age)
 
@@ -67,9 +70,9 @@ def _request(fields: Obj) -> Obj:
 
 
 def allocate_balancer(world: World, network_id: str, node: str) -> None:
-    """Allocates an overlay's load balancer address on a node.
+    """Allocates the IP address of a node's load balancer endpoint on an overlay network.
 
-    Every node with a task on the overlay needs one; for ingress, all nodes do.
+    A node needs such an endpoint on every overlay network on which it runs a task, and always on the ingress network.
     """
     if node and world.networks[network_id]["Driver"] == "overlay" and (network_id, node) not in world.balancers:
         address = world.address(network_id)
@@ -78,7 +81,7 @@ def allocate_balancer(world: World, network_id: str, node: str) -> None:
 
 
 def add_builtin_networks(world: World, host: FakeHost, *, swarm: bool = True) -> None:
-    """Adds ``bridge``, ``host`` and ``none``, and on a node of a swarm ``docker_gwbridge``."""
+    """Adds the networks ``bridge``, ``host`` and ``none`` to a host; with ``swarm``, also ``docker_gwbridge``."""
     bridge = {
         "com.docker.network.bridge.default_bridge": "true",
         "com.docker.network.bridge.enable_icc": "true",

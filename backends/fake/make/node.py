@@ -187,7 +187,7 @@ def _membership(world: World, host: FakeHost) -> Obj:
     return membership
 
 
-#: Messages of the engine, without the prefix of ``rpc error`` (measured on 20.10 and 28.5).
+#: A real engine's error messages, without the ``rpc error`` prefix (observed on Docker 20.10 and 28.5).
 NO_LEADER = (
     "The swarm does not have a leader. It's possible that too few managers are online. "
     "Make sure more than half of the managers are online."

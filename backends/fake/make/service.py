@@ -15,7 +15,7 @@ def port(published: int, target: int, mode: str = "ingress") -> Obj:
 def rollout(
     parallelism: int = 1, delay: float = 0.0, on_failure: str = "pause", ratio: float = 0.0, order: str = "stop-first"
 ) -> Obj:
-    """Returns an update or rollback config; times in seconds."""
+    """Returns the ``UpdateConfig`` or ``RollbackConfig`` of a service spec. ``delay`` is in seconds."""
     return {
         "Parallelism": parallelism,
         "Delay": int(delay * SECOND),

@@ -7,7 +7,7 @@ import base64
 from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.world import FakeHost, World
 
-#: Size of each volume in bytes.
+#: A volume's simulated size is this many bytes for each character of its name.
 VOLUME_SIZE = 48 << 20
 
 

@@ -1,1 +1,1 @@
-"""The demo's past: its recording and its hosts' logs."""
+"""Simulated history for the demo: past cluster states to replay, and the hosts' system logs."""

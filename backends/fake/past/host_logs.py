@@ -1,4 +1,4 @@
-"""Simulates the command with which the timeline reads a host's boot time and logs."""
+"""Simulates the shell command that reads a host's boot time, and its dockerd and kernel logs, for the timeline."""
 
 from __future__ import annotations
 
@@ -7,7 +7,10 @@ from backends.fake.world import World
 
 
 def host_logs(world: World, node_id: str) -> str:
-    """Returns the output that ``backends.timeline.host_logs`` describes."""
+    """Returns a simulated node's boot time and its dockerd and kernel logs.
+
+    The text has the format that ``backends.timeline.host_logs`` parses.
+    """
     host, installed = world.machine_of(node_id), world.now() - 41 * DAY
     lines = ["dnet-tui-logs 1", f"boot {host.booted or installed:.0f}", f"host {host.name} +0000"]
     for log, program in (("engine", "dockerd[812]"), ("kernel", "kernel")):

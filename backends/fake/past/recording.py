@@ -1,4 +1,7 @@
-"""The demo's recording. It stores nothing: each moment is the demo's initial state, rewound."""
+"""Provides the cluster history that the demo replays.
+
+Nothing is stored: the state at any past time is computed by rewinding the demo's initial state.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ _LENGTH = 12 * 3600.0
 
 
 class DemoRecording:
-    """Implements ``RecordedHistory`` for the twelve hours before the demo was ``started``."""
+    """The simulated swarm's history for the twelve hours before the demo started. Implements ``RecordedHistory``."""
 
     name = "demo"
 
@@ -68,11 +71,11 @@ class DemoRecording:
     def versions(
         self, kind: Kind, since: float, until: float
     ) -> Sequence[tuple[float, str, Node | Service | Task | Container | None]]:
-        """The demo's engines still have this history."""
+        """Returns no past object versions, because the simulated engines still report all of this history."""
         return ()
 
     def manager_problems(self, since: float, until: float) -> Sequence[tuple[float, str]]:
-        """The demo's night has no loss of the quorum."""
+        """Returns no problems, because the simulated swarm never lost its quorum."""
         return ()
 
     def history(self, name: str, at: float) -> Sequence[Load]:

@@ -10,9 +10,10 @@ from backends.wire import rfc3339
 
 
 def rewind(world: World, at: float) -> None:
-    """Undoes what happened after ``at``, and stops the clock there."""
+    """Resets the simulated swarm to its state at the earlier time ``at``, and freezes its clock at that time."""
     world.now = lambda: at
-    events = {id(event): event for host in world.hosts.values() for event in host.bus.buffer}  # managers share them
+    # Every manager's buffer holds the same swarm event objects, so remove the duplicates.
+    events = {id(event): event for host in world.hosts.values() for event in host.bus.buffer}
     for event in sorted(events.values(), key=lambda event: -event["timeNano"]):
         if event["timeNano"] / 1e9 > at and event["scope"] == "swarm" and event["Action"] == "update":
             _undo(world, event)
@@ -35,7 +36,10 @@ def rewind(world: World, at: float) -> None:
 
 
 def _restore_pruned(world: World, service: Obj) -> None:
-    """Makes up the running tasks and containers that the history no longer has."""
+    """Invents the tasks and containers that a service must have had at the rewound time, but that are missing.
+
+    They are missing because a swarm keeps only a limited history of old tasks.
+    """
     tasks, age = world.tasks_of(service["ID"]), world.now() - _time(service["CreatedAt"])
     replicas = service["Spec"]["Mode"].get("Replicated", {}).get("Replicas", 0)
     slots = {task.get("Slot") for task in tasks if task["Status"]["State"] != "shutdown" or _is_recent(world, task)}

@@ -14,7 +14,7 @@ from backends.fake.http import HttpError, HttpRequest, HttpResponse
 from backends.fake.routes.execs import files_of
 from backends.fake.shell.files import Files
 
-#: Bit of Go's ``os.FileMode`` for a folder.
+#: The directory bit of Go's ``os.FileMode``.
 _FOLDER = 1 << 31
 
 

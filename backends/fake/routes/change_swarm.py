@@ -69,7 +69,7 @@ def remove_node(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/swarm/init")
 def init(api: Api, request: HttpRequest) -> HttpResponse:
-    """Always fails: the demo has one swarm, which outlives the nodes that leave it."""
+    """Rejects ``docker swarm init``. The simulation has only one swarm, which remains even if all nodes leave."""
     raise HttpError(503, cluster.ALREADY_MEMBER)
 
 
@@ -92,7 +92,7 @@ def unlock(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/swarm/update", manager=True)
 def update(api: Api, request: HttpRequest) -> HttpResponse:
-    """Changes the swarm's settings, or rotates tokens."""
+    """Handles ``docker swarm update``: changes the swarm's settings, or rotates its join tokens or unlock key."""
     cluster.update_swarm(api.world, request.json(), request.query)
     return HttpResponse()
 

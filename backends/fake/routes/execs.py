@@ -22,7 +22,7 @@ from backends.fake.shell.shell import Exit, FakeShell
 
 #: An exec with this variable simulates a debug shell: the node's programs in the container's network namespace.
 NODE_TOOLS = "DNET_NODE_TOOLS=1"
-#: An exec in this "container" simulates a login on the engine's host.
+#: A pseudo container ID. An exec in it simulates an SSH login on the engine's host.
 THE_HOST = "the-host"
 
 
@@ -87,7 +87,7 @@ def refusal(execution: Execution, profile: Profile, api_version: str) -> tuple[i
     """Returns (exit code, error message) if the exec's program does not exist in the image, else ``None``."""
     program = execution.argv[0] if execution.argv else ""
     name = program.rpartition("/")[2]
-    # an image without any shell has no other tools either
+    # An image without a shell has no other tools either.
     if profile.shells and name in (*profile.shells, *profile.programs, *COMMANDS, "sleep", "exit", "dd"):
         return None
     where = "no such file or directory" if "/" in program else "executable file not found in $PATH"
@@ -120,7 +120,10 @@ def _with_node_tools(container: Obj) -> Obj:
 
 
 def _target(api: Api, ref: str) -> Obj:
-    """Returns the running container ``ref``, or the host in the form of one. Raises ``HttpError`` 404 or 409."""
+    """Returns the running container ``ref`` in which to run an exec. Raises ``HttpError`` 404 or 409.
+
+    If ``ref`` is ``THE_HOST``, returns a pseudo container that represents the host itself.
+    """
     if ref == THE_HOST:
         profile = profile_of(HOST_IMAGE)
         config = {"Image": HOST_IMAGE, "Hostname": api.host.name, "Env": [PATH], "WorkingDir": "/root"}
@@ -140,7 +143,7 @@ def _emit(api: Api, execution: Execution, action: str, **attributes: str) -> Non
 
 
 def _resolve(api: Api, container: Obj, name: str) -> str:
-    """Returns the address of a name, as a program in ``container`` finds it; empty if there is none."""
+    """Resolves a host name as a program in ``container`` would. Returns the IP address, or ``""`` if there is none."""
     with contextlib.suppress(ValueError):
         return str(IPv4Address("127.0.0.1" if name == "localhost" else name))
     host = api.world.hosts.get(name) if container["Id"] == THE_HOST else None

@@ -11,7 +11,7 @@ from backends.fake.http import HttpError, HttpRequest, HttpResponse, Stream, jso
 from backends.fake.make.storage import add_image, registry_digest
 from backends.fake.world import FakeHost
 
-#: Sizes of a pulled image's layers in MiB, and the seconds between two progress messages.
+#: Sizes of a pulled image's layers in MiB, and the seconds between progress messages.
 _LAYERS, _PACE = (31, 4, 1, 12), 0.05
 
 

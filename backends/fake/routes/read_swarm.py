@@ -49,7 +49,7 @@ def service(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 def tasks(api: Api, request: HttpRequest) -> HttpResponse:
     """Lists tasks, including past ones. Raises ``HttpError`` 404 for an unknown service."""
     world, filters = api.world, request.filters()
-    # moby daemon/cluster/tasks.go: without this filter, attachments of containers are left out
+    # As in moby's daemon/cluster/tasks.go, network attachment tasks are listed only if a runtime filter asks for them.
     filters.setdefault("runtime", ["container"])
     services = dict.fromkeys(world.find("service", ref)["ID"] for ref in filters.pop("service", ()))
     candidates = [task for key in services for task in world.tasks_of(key)] if services else world.tasks.values()

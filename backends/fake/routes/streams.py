@@ -1,4 +1,4 @@
-"""Streaming handlers: events and logs."""
+"""The simulated engine's handlers for streaming responses: Docker events and logs."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.fake.http import HttpError, HttpRequest, Stream
 def events(api: Api, request: HttpRequest) -> Stream:
     """Streams Docker events. With ``since``, first replays the buffered events from that time on.
 
-    With ``until``, which is assumed to be in the past, the stream ends after those.
+    With ``until``, the stream ends after the buffered events, because that time is assumed to be in the past.
     """
     return Stream(_events(api, *(nanoseconds(request.query.get(name, "")) for name in ("since", "until"))))
 

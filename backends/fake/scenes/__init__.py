@@ -9,7 +9,7 @@ from backends.fake.scenario import Scene
 from backends.fake.scenes import demo
 from backends.fake.world import World
 
-#: Functions that build a scene, by the name that ``--scene`` accepts. The tests add their own.
+#: Functions that build a simulated swarm, by the name that ``--scene`` accepts. The tests register more.
 SCENARIOS: dict[str, Callable[[], Scene]] = {
     "demo": lambda: demo.scene(World(), live=True, faults=DEMO_FAULTS, night=True)
 }

@@ -33,12 +33,14 @@ _UPDATES = (
 
 
 def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = (), night: bool = False) -> Scene:
-    """Builds the simulated swarm for ``--demo``. With ``live``, simulated activity keeps changing it.
+    """Builds the simulated swarm for ``--demo``.
 
-    ``night`` adds incidents to its past.
+    With ``live``, scripted activity keeps changing the swarm. With ``night``, its history includes several incidents
+    from the previous night, such as a node reboot. ``faults`` are the network problems to inject.
     """
     clock, started = world.now, world.now()
-    world.now = lambda: started  # the recording builds the same world again
+    # Freeze the clock while building, so that the demo's replay can rebuild this swarm with identical timestamps.
+    world.now = lambda: started
     world.network_faults += faults
     add_infrastructure(world)
     add_services(world)

@@ -1,4 +1,4 @@
-"""The demo's last night, as its engines and hosts remember it.
+"""Adds last night's incidents to the demo, in the form of past tasks, Docker events and system log lines.
 
 A node rebooted and was then drained, a task ran out of memory, a deploy was rolled back, and a disk filled up.
 """
@@ -15,7 +15,8 @@ from backends.fake.scenes.demo_base import DAY, HOUR, MINUTE
 from backends.fake.scenes.demo_services import pinned
 from backends.fake.world import World
 
-#: Seconds before the demo starts. In the screenshots, which are taken at 14:32:07, the reboot is at 03:12.
+#: Times of the incidents, in seconds before the demo starts. Screenshots are taken at 14:32:07, so they show the reboot
+#: at 03:12.
 REBOOT = 11 * HOUR + 20 * MINUTE + 7
 _DRAIN = REBOOT - 41 * MINUTE
 _OOM_KILL = 9 * HOUR + 44 * MINUTE
@@ -30,7 +31,10 @@ LAST_LINES = {
 
 
 def add_night(world: World) -> None:
-    """Moves the start of some running tasks into the night, and adds the tasks that they replaced."""
+    """Adds last night's incidents to the simulated swarm: a reboot, an OOM kill, a full disk and a failed deploy.
+
+    The affected running tasks get start times during the night, and the tasks that they replaced are added.
+    """
     _reboot_and_drain(world)
     _oom_kill(world)
     _disk_full(world)
@@ -109,7 +113,10 @@ def _bad_deploy(world: World) -> None:
 
 
 def emit_update(world: World, ago: float, kind: str, name: str, changes: dict[str, tuple[str, str]]) -> None:
-    """Emits a past ``update`` event. ``changes`` has the old and new value of each attribute."""
+    """Emits a Docker ``update`` event for a node or service, dated ``ago`` seconds in the past.
+
+    ``changes`` maps each changed attribute to (old value, new value).
+    """
     attributes = {"name": name}
     for attribute, (old, new) in changes.items():
         attributes |= {key: value for key, value in ((f"{attribute}.old", old), (f"{attribute}.new", new)) if value}
@@ -125,7 +132,10 @@ def _log(world: World, node: str, ago: float, source: str, line: str) -> None:
 
 
 def _started(world: World, name: str, slot: int, *, created: float, since: float) -> Obj:
-    """Changes the times of a slot's running task and its container, and returns the task."""
+    """Backdates the running task in a slot of the service ``name``, and its container. Returns the task.
+
+    ``created`` and ``since`` are how many seconds ago the task was created and started running.
+    """
     tasks = world.tasks_of(world.find("service", name)["ID"])
     task = next(task for task in tasks if task.get("Slot") == slot and task["Status"]["State"] == "running")
     task["CreatedAt"] = world.stamp(created)
@@ -148,9 +158,10 @@ def _ended(
     stopped: float | None = None,
     **options: Any,
 ) -> Obj:
-    """Adds an earlier task in the slot of ``successor``, and returns its container.
+    """Adds an ended task that the task ``successor`` replaced, and returns the ended task's container.
 
-    ``stopped`` is when the container ended, if its engine could not report that at once.
+    Times are in seconds ago. Pass ``stopped`` if the container exited at that time without a Docker event, as in a
+    reboot, and the task was marked as ``ended`` only later.
     """
     service, slot = world.services[successor["ServiceID"]], successor["Slot"]
     options = {"node": world.machine_of(successor["NodeID"]).name, "spec": successor["Spec"], **options}

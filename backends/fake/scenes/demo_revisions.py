@@ -1,4 +1,7 @@
-"""The revisions of the demo's ``shop`` stack. They are built here because ``backends.change`` is slow to import."""
+"""Creates the deploy history (revisions) of the demo's ``shop`` stack.
+
+This module builds the configs itself because ``backends.change``, which normally does so, is slow to import.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ _DEPENDS_ON = {
 
 
 def add_revisions(world: World) -> None:
-    """The services ``shop_api`` and ``shop_worker`` have been changed by hand since the last revision."""
+    """Adds the swarm configs that record the past deploys of the demo's ``shop`` stack.
+
+    ``shop_api`` and ``shop_worker`` differ from the last deploy, as if someone had since run ``docker service update``.
+    """
     for number, (age, user, action, status, web, api, replicas) in enumerate(_REVISIONS, 1):
         services = _specs(world, {"web": web, "api": api, "worker": "1.9"})
         services["shop_web"]["Mode"]["Replicated"]["Replicas"] = replicas

@@ -103,7 +103,7 @@ def _standalone(world: World) -> None:
 
 
 def _routed(name: str, host: str, port: int) -> dict[str, str]:
-    """Returns the labels with which Traefik serves ``https://HOST.example.com``."""
+    """Returns the Traefik labels that route ``https://HOST.example.com`` to a service's ``port``."""
     return {
         "traefik.enable": "true",
         f"traefik.http.routers.{name}.rule": f"Host(`{host}.example.com`)",
@@ -160,7 +160,7 @@ def _observe(world: World) -> None:
         configs=[config_ref(world.find("config", "observe_prometheus_yml"), "/etc/prometheus/prometheus.yml")],
         constraints=["node.labels.tier==web"],
         limits=(2.0, 4096),
-        labels=_routed("prometheus", "metrics", 9090),  # broken: it is not on Traefik's network
+        labels=_routed("prometheus", "metrics", 9090),  # broken on purpose: not on Traefik's network
         reserves=(0.5, 1024),
     )
     add_service(world, prometheus, age=20 * DAY)

@@ -37,10 +37,10 @@ _RUNNING: list[tuple[str, int, str, float, str]] = [
     ("shop_web", 5, "worker-1", 369.0, "0kq8"),
     ("shop_web", 6, "worker-2", 9 * DAY, ""),
 ]
-#: Tasks that still count as running on worker-5, which could not be told to stop them.
+#: (service, slot) of the tasks that are still listed as running on worker-5, which is down and so cannot stop them.
 _LOST = [("observe_node-exporter", 0), ("shop_redis", 1), ("shop_web", 2), ("shop_web", 5), ("webapp1", 3)]
 _FIXED = {("webapp1", 1): "10.0.9.5", ("webapp1", 2): "10.0.9.6", ("webapp1", 3): "10.0.9.8", ("mysql", 1): "10.0.9.4"}
-#: The usual desired state of a task, by its state, if that is not ``running``.
+#: Default desired state for each task state. For states that are not listed, it is ``running``.
 _DESIRED = {"ready": "ready", "complete": "complete", "shutdown": "shutdown", "failed": "shutdown"}
 _WORKER_PAST = [
     (3, "worker-1", 26.0, "m0qd7781aa0c"),
@@ -91,7 +91,7 @@ def _keep_to_metrics(world: World, task: Obj) -> None:
 
 
 def _task(world: World, service: str, slot: int, node: str, state: str, age: float, **options: Any) -> Obj:
-    """Adds a task of the service with that name. ``options`` are those of ``add_task``."""
+    """Adds a task to the service named ``service``. ``options`` are passed on to ``add_task``."""
     options.setdefault("desired", _DESIRED.get(state, "running"))
     return add_task(world, world.find("service", service), slot, node=node, state=state, age=age, **options)
 

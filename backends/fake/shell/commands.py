@@ -37,7 +37,9 @@ class ShellState:
         interfaces: Callable[[], Sequence[Nic]] = lambda: (LOOPBACK,),
         containers: Collection[Obj] | None = None,
     ) -> None:
-        """``containers`` are those that ``docker ps`` lists. Only a node has that command."""
+        """For a shell on a node, ``containers`` is what ``docker ps`` lists. For a shell inside a container, it is
+        ``None``, and there is no ``docker`` command.
+        """
         self.container = container
         self.files = files
         self.profile = profile_of(container["Config"]["Image"])
@@ -112,7 +114,7 @@ def command(*names: str) -> Callable[[Command], Command]:
 
 
 def options(args: list[str]) -> tuple[set[str], list[str]]:
-    """Splits arguments into single-letter options and the rest."""
+    """Splits arguments into option letters and operands: ``["-la", "/tmp"]`` gives ``({"l", "a"}, ["/tmp"])``."""
     flags = {c for a in args if a.startswith("-") and a != "-" for c in a.lstrip("-")}
     return flags, [a for a in args if not a.startswith("-") or a == "-"]
 

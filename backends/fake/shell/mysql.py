@@ -1,4 +1,4 @@
-"""A small imitation of the mysql client. A table is a file of tab-separated lines, the first of which is its header."""
+"""A small imitation of the mysql client. Each table is a tab-separated file whose first line has the column names."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ async def mysql(shell: ShellState, console: Console, args: list[str], stdin: str
 
 
 def _run(files: Files, database: str, statements: Sequence[str]) -> tuple[str, str]:
-    """Returns the database that is selected afterwards, and the output."""
+    """Runs SQL statements and returns (current database, output). ``USE`` statements change the current database."""
     outputs = []
     for statement in filter(str.strip, statements):
         database, output = _execute(files, database, statement)

@@ -1,4 +1,4 @@
-"""A small imitation of nano, so that the demo has a program that fills the screen."""
+"""A small imitation of the nano editor, so that the demo's shell has a full-screen program."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _KEYS = "^O Write Out   ^X Exit   (simulated: only these, arrows and typing)"
 
 @dataclass
 class _EditBuffer:
-    """The text, and the cursor's offset in it."""
+    """The text being edited, and the cursor position as a character offset into that text."""
 
     text: str
     offset: int = 0
@@ -48,7 +48,7 @@ class _EditBuffer:
         self.offset = sum(len(line) + 1 for line in lines[:row]) + max(0, min(column, len(lines[row])))
 
     def render(self, title: str, status: str, size: tuple[int, int]) -> str:
-        """Returns the sequences that draw the whole screen, scrolled so that the cursor is visible."""
+        """Returns the text and escape sequences that redraw the editor's screen, scrolled so the cursor is visible."""
         (row, column), width, height = self.position, max(1, size[0] - 1), max(1, size[1] - 2)
         top, left = max(0, row + 1 - height), max(0, column - width)
         lines = [*self.text.split("\n")[top:], *[""] * height][:height]
@@ -62,7 +62,7 @@ def _visible(text: str) -> str:
 
 
 async def _next_key(shell: ShellState, console: Console) -> str | None:
-    """Returns the next key; ``None`` if the window is resized first."""
+    """Waits for a key press and returns the key. Returns ``None`` if the terminal is resized first."""
     size = shell.size()
     while shell.size() == size:
         with contextlib.suppress(TimeoutError):

@@ -14,7 +14,7 @@ from backends.fake.shell.terminal import INTERRUPT, Console, Terminal
 
 #: The interactive programs. ``Profile.programs`` says which of them an image has.
 _PROGRAMS = {"mysql": mysql, "nano": nano}
-#: Placeholder of a dollar sign within single quotes, which is not expanded.
+#: Temporarily replaces a dollar sign inside single quotes, so that it does not start a variable expansion.
 _LITERAL = "\ue000"
 
 

@@ -1,4 +1,4 @@
-"""The terminal of a simulated shell: its output, and its input as keys or as edited lines."""
+"""Terminal I/O for the simulated shell: writes output, and reads input key by key or with line editing."""
 
 from __future__ import annotations
 
@@ -24,7 +24,11 @@ class Terminal(Protocol):
 
 
 class Console:
-    """Shared by a shell and the programs that it starts, so that keys typed ahead reach the next reader."""
+    """Reads keys and lines from a terminal, and writes text to it.
+
+    A shell shares its console with the programs that it starts, so that input typed ahead is not lost when a program
+    starts or exits.
+    """
 
     def __init__(self, terminal: Terminal, *, tty: bool) -> None:
         self._terminal, self._tty = terminal, tty

@@ -54,7 +54,7 @@ def update_node(world: World, orchestrator: Orchestrator, node: Obj, spec: Obj) 
 
 
 def evacuate(world: World, orchestrator: Orchestrator, node: Obj) -> None:
-    """Ends all tasks of a node; those of replicated services are started again elsewhere."""
+    """Stops all service tasks on a drained node. The orchestrator later replaces the replicated ones on other nodes."""
     for task in list(world.tasks.values()):
         if task.get("NodeID") == node["ID"] and task["DesiredState"] in ("running", "ready") and task.get("ServiceID"):
             orchestrator.end(task)
@@ -102,7 +102,7 @@ def leave_swarm(world: World, host: FakeHost, *, force: bool) -> None:
 
 
 def join_swarm(world: World, orchestrator: Orchestrator, host: FakeHost, body: Obj) -> None:
-    """Joins a standalone engine to the swarm. Raises ``HttpError`` with the engine's messages."""
+    """Joins a standalone engine to the swarm. On failure, raises ``HttpError`` with a real engine's error message."""
     if host.node_id:
         raise HttpError(503, ALREADY_MEMBER)
     token = str(body.get("JoinToken", ""))

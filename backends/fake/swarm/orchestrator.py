@@ -27,7 +27,9 @@ class Orchestrator:
     def __init__(self, world: World) -> None:
         self.world = world
         self.watchers: dict[str, Done] = {}
-        """Callbacks by task ID, called once when the task is running or has failed. Rollouts wait on these."""
+        """Callbacks by task ID, each called once when its task is running or has failed. Rolling updates use them to
+        know when to continue.
+        """
 
     # -- services ------------------------------------------------------------------------------------------
 
@@ -78,7 +80,7 @@ class Orchestrator:
         return attributes
 
     def remove(self, service: Obj) -> None:
-        """Deletes a service and ends its tasks."""
+        """Deletes a service, and stops and removes its tasks."""
         world = self.world
         del world.services[service["ID"]]
         world.touch("service", service["ID"])
@@ -154,7 +156,7 @@ class Orchestrator:
         return task
 
     def _after(self, delay: float, task: Obj, step: Callable[[], None]) -> None:
-        """Runs ``step`` later, unless the task has been removed or told to stop by then."""
+        """Runs ``step`` after ``delay`` seconds, unless the task has been removed or is shutting down by then."""
 
         def due() -> None:
             if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready", "complete"):
@@ -223,9 +225,10 @@ class Orchestrator:
         image, command = (task["Spec"]["ContainerSpec"].get(key) for key in ("Image", "Command"))
         failure = next(((code, error) for prefix, code, error in world.failing if image.startswith(prefix)), None)
         profile = profile_of(image)
-        if command and not profile.shells and command[0] != profile.command[0]:  # it has no other program
+        # An image without a shell contains only its default program.
+        if command and not profile.shells and command[0] != profile.command[0]:
             failure = (127, f'starting container failed: exec: "{command[0]}": executable file not found in $PATH')
-        elif command == ["sleep"]:  # the failing program does not run
+        elif command == ["sleep"]:  # replaces the image's program, which is what would fail
             failure = None
         if failure is None:
             self._after(0.3, task, lambda: self._run(task, container))
@@ -274,7 +277,7 @@ class Orchestrator:
             watcher(task)
 
     def on_container_exit(self, container: Obj) -> None:
-        """Ends the task of a container that exited or was stopped by a user."""
+        """Marks a task as complete or failed after its container has exited or was stopped by a user."""
         task = self.world.tasks.get(container["Config"]["Labels"].get("com.docker.swarm.task.id", ""))
         if task is None or task["DesiredState"] != "running" or task["Status"]["State"] in ENDED:
             return

@@ -1,4 +1,4 @@
-"""Simulated scheduler: chooses the node of a task, or explains why there is none."""
+"""Simulated swarm scheduler: chooses a node for a task, or explains why no node is suitable."""
 
 from __future__ import annotations
 

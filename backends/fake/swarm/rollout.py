@@ -22,7 +22,10 @@ class Rollouts:
         self._failures: dict[str, int] = {}
 
     def update(self, service: Obj, spec: Obj, *, rollback: bool = False) -> None:
-        """Stores ``spec`` and replaces the tasks that differ from it. Raises ``HttpError``."""
+        """Replaces a service's spec, and starts a rolling update if the task template changed.
+
+        Raises ``HttpError`` if the spec changes the service's name or mode, or publishes a port that is in use.
+        """
         if next(iter(spec["Mode"])) != next(iter(service["Spec"]["Mode"])):
             raise HttpError(501, "rpc error: code = Unimplemented desc = service mode change is not allowed")
         if spec["Name"] != service["Spec"]["Name"]:
@@ -122,7 +125,7 @@ class Rollouts:
         elif action == "rollback" and not rollback:
             self._status(service, status, "rollback_started", f"update rolled back {reason}")
             self.roll_back(service)
-            # swarmkit's own rollback leaves no previous spec
+            # After an automatic rollback, swarmkit clears the previous spec.
             service["PreviousSpec"] = None
         elif rollback:
             self._status(service, status, "rollback_paused", f"rollback paused {reason}")
