@@ -1,1 +1,1 @@
-"""The Textual application: its one screen, and a workspace for each open cluster."""
+"""The Textual application: its only screen, and the UI state of each open cluster (``Workspace``)."""

@@ -33,8 +33,8 @@ if TYPE_CHECKING:
 
 #: Seconds between evaluations, so that changes are handled in batches.
 CHECK_INTERVAL = 1.0
-#: The interval after a batch of more than ``FLOOD_EVENTS`` events. ``MAX_PENDING_EVENTS`` triggers an immediate
-#: evaluation, well before the history drops them.
+#: After a batch of more than ``FLOOD_EVENTS`` Docker events, the interval grows to ``FLOOD_CHECK_INTERVAL`` seconds.
+#: More than ``MAX_PENDING_EVENTS`` unchecked events are evaluated at once, before the event history drops them.
 FLOOD_CHECK_INTERVAL, FLOOD_EVENTS, MAX_PENDING_EVENTS = 3.0, 600, 3000
 #: Timeout of the user's command in seconds, and how many may run concurrently.
 COMMAND_TIMEOUT, MAX_COMMANDS = 10.0, 4
@@ -68,10 +68,10 @@ class AlarmWatcher:
             self._next.cancel()
 
     def with_needs(self, interest: Interest) -> Interest:
-        """Adds the data that the alarm rules need to ``interest``.
+        """Extends ``interest``, the set of data to fetch in the background, with what the alarm rules need.
 
-        On screen, the pages decide when containers and metrics are first read. In the background there is no page to
-        do so, and the rules that are turned on decide.
+        While the cluster is on screen, containers and metrics are not fetched until a page has asked for them. While
+        another cluster is on screen, no page asks, so they are fetched if an enabled rule needs them.
         """
         checks = set() if self._workspace.on_screen else {rule.check for rule in self.state.rules if not rule.is_off}
         metrics = not checks.isdisjoint({"disk", "load"})
@@ -135,11 +135,13 @@ class AlarmWatcher:
             self._workspace.start_task(self._run(alarm), "the alarm command")
 
     def _show(self, alarms: Sequence[Alarm]) -> None:
-        """Shows alarms in a toast until the next key press, together with earlier alarms that are still unread."""
+        """Shows alarms in a pop-up message until the next key press, together with earlier alarms that are still
+        unread.
+        """
         toast, key = self._workspace.screen.toast, self._workspace.keymap.key("alarm.go")
         unread = any(message.alarms_of is self._workspace for message in toast.messages)
         combined = (*(self._unread if unread else ()), *alarms)
-        # Of the unlisted alarms, keep one error so that the message gets its colour.
+        # Also keep the most severe of the alarms that do not fit, since it may decide the message's colour.
         self._unread = (
             *combined[:_MAX_LISTED],
             *sorted(combined[_MAX_LISTED:], key=lambda one: one.severity != "err")[:1],
@@ -202,7 +204,10 @@ class AlarmWatcher:
     # Keys
 
     def go(self, *, announced: bool) -> None:
-        """Opens the alarm list or, if a single alarm was just ``announced``, the affected object."""
+        """Opens the list of alarms.
+
+        If a notification has just ``announced`` exactly one alarm, goes to the object that the alarm is about instead.
+        """
         key = self._unread[0].key if announced and len(self._unread) == 1 else None
         if key is not None and key.kind is not Kind.SWARM and get(self._workspace.cluster.snapshot, key) is not None:
             self._workspace.go(Location(f"{key.kind.value}s", cursor=key))

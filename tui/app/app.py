@@ -73,9 +73,10 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         takeover: Takeover | None = None,
         at: str = "",
     ) -> None:
-        """Creates the app with ``session`` on screen. The ``other_contexts`` are opened in the background.
+        """Creates the app, showing the cluster connection ``session``.
 
-        ``problems`` are configuration warnings to show at startup. ``at`` is a time to replay, as the user typed it.
+        ``other_contexts`` are Docker contexts to connect to in the background. ``problems`` are configuration warnings
+        to show at startup. ``at`` is a past time at which to show the cluster's recording, as the user typed it.
         """
         self.appearance = appearance or Appearance()
         super().__init__(ansi_color=self.appearance.choice.ansi)
@@ -98,7 +99,7 @@ class DnetApp(TerminalApp, inherit_bindings=False):
 
     @property
     def workspace(self) -> Workspace:
-        """The workspace of the cluster on screen."""
+        """The connection, pages and dialogs of the cluster that is on screen."""
         return self.clusters.current
 
     def get_default_screen(self) -> Screen[None]:
@@ -113,7 +114,7 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         """Routes key and paste events straight to the main screen; during startup, queues them until it is ready."""
         typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
         if isinstance(event, MouseEvent) and self._takeover is not None:
-            return  # it would overtake queued keys and hit rows that were not on screen
+            return  # during startup, a click would overtake the queued keys and hit rows that were not on screen
         if isinstance(event, MouseDown) and not event.is_forwarded and self.screen is self.main:
             self.main.focus_pane_at(event.screen_x, event.screen_y)
         if typed and self._takeover is not None:
@@ -203,7 +204,10 @@ class DnetApp(TerminalApp, inherit_bindings=False):
 
 
 def _finish_startup() -> None:
-    """Preloads the modules for opening a shell, then excludes startup objects from garbage collection."""
+    """Imports the modules for opening a shell in advance, then enables garbage collection.
+
+    The objects created during startup are frozen first, so that the collector does not scan them again and again.
+    """
     for module in ("tui.app.shell", "backends.engine.exec"):
         import_module(module)
     gc.freeze()

@@ -28,7 +28,7 @@ STATUS_SECONDS = 4.0
 
 
 class Chrome:
-    """Header, tab bar and footer of the main screen. They show the cluster on screen."""
+    """The header, tab bar and footer of the main screen. They describe whichever cluster is currently shown."""
 
     def __init__(self, app: DnetApp) -> None:
         self._app = app
@@ -42,7 +42,7 @@ class Chrome:
         self.footer()
 
     def frame(self, frame: Frame) -> None:
-        """Redraws the header and the footer if the cluster changes listed in ``frame`` may affect them."""
+        """Redraws the header and the footer if the cluster changes in the screen update ``frame`` may affect them."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
             self._app.clusters.update_states()
@@ -127,7 +127,7 @@ class Chrome:
             return
         page = workspace.page
         if not page.is_attached:
-            return  # its cluster has just been opened
+            return  # the cluster has just been opened, and its page is not mounted yet
         first: Line = ()
         without, width = page.idle_actions, workspace.size.width
         if workspace.session.replay is not None and not (workspace.filter_input.active or page.typing):

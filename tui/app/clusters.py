@@ -24,17 +24,20 @@ if TYPE_CHECKING:
 
 #: Seconds over which changes of background clusters are batched into one update of the header.
 HEADER_INTERVAL = 1.0
-#: Seconds for Textual to let go of a closed cluster's widgets, before garbage is collected and the rest frozen again.
+#: Seconds to wait for Textual to release a closed cluster's widgets, before ``gc.collect`` and ``gc.freeze`` run.
 FREEZE_DELAY = 2.0
 
 
 class OpenClusters:
-    """The workspaces of all open clusters, in the order of the header. ``current`` is the one on screen."""
+    """Holds a ``Workspace`` (connection, pages and dialogs) for each open cluster.
+
+    ``all`` lists them in the order in which the header shows them. ``current`` is the workspace on screen.
+    """
 
     def __init__(
         self, app: DnetApp, session: Session, start: Location, *, others: Sequence[str], demo_if_none: bool
     ) -> None:
-        """``others`` are docker contexts to open in the background, once the screen is mounted."""
+        """``others`` names further Docker contexts to open in the background, once the screen is mounted."""
         self._app, self._start, self._others = app, start, others
         self._mounted = False
         self.all: list[Workspace] = []
@@ -42,11 +45,13 @@ class OpenClusters:
         self._header_timer: asyncio.TimerHandle | None = None
         self._freeze_timer: asyncio.TimerHandle | None = None
         self._states: dict[Workspace, str] = {}
-        """Each cluster's worst state, cached so that a key which redraws the header evaluates no cluster."""
+        """Each cluster's overall health, such as ``ok`` or ``err``. It is cached so that redrawing the header on a key
+        press does not recompute it.
+        """
         self._closing: dict[Workspace, asyncio.Task[None]] = {}
         self.current = self._add(session, start, 0)
         self._on_probation = self.current if demo_if_none else None
-        """The workspace that the demo replaces if its first connection attempt fails."""
+        """With ``--demo-if-none``, the first cluster. The demo replaces it if its first connection attempt fails."""
 
     # Opening
 
@@ -60,16 +65,18 @@ class OpenClusters:
             self._app.main.chrome.update()
 
     def open_context(self, name: str) -> None:
-        """Shows a docker context, opening it if necessary. If it is invalid, shows the error instead."""
+        """Switches to the Docker context ``name``, connecting to it if necessary. Shows an error if it is invalid."""
         origin = self.current
         if (workspace := self._open(name, len(self.all))) is not None:
             if origin.nav.location.view == "contexts":
-                origin.back()  # the list was only the way to another cluster
+                origin.back()  # do not show the list of contexts when the user returns to that cluster
             self.show(workspace)
             workspace.show_message(f"context {name}")
 
     def open_demo(self, reason: str = "") -> None:
-        """Shows the demo cluster. It replaces a cluster that could never be reached."""
+        """Switches to the simulated demo cluster. The current cluster is closed if connecting to it has only ever
+        failed.
+        """
         origin = self.current
         if origin.session.demo:
             origin.hint("already in the demo")
@@ -80,7 +87,11 @@ class OpenClusters:
             self._close(origin)
 
     def open_replay(self, live: Workspace, session: Session, start: Location) -> None:
-        """Replaces the replay of ``live``'s cluster, and shows it unless the user has switched to another cluster."""
+        """Opens ``session``, a replay of the recorded history of the cluster ``live``, and closes any earlier replay of
+        it.
+
+        The replay is shown unless the user has switched to another cluster in the meantime.
+        """
         if (earlier := self.replay_of(live)) is not None:
             if earlier.on_screen:
                 self.show(live)
@@ -99,12 +110,16 @@ class OpenClusters:
         self._close(workspace)
 
     def falls_back_to_demo(self, workspace: Workspace) -> bool:
-        """Implements ``--demo-if-none``. Returns whether ``workspace`` has just been replaced by the demo."""
+        """Implements ``--demo-if-none``: opens the demo if the first attempt to connect to ``workspace``'s cluster
+        failed.
+
+        Returns whether the demo was opened.
+        """
         link = workspace.cluster.snapshot.link
         if workspace is not self._on_probation or (link.state is LinkState.CONNECTING and not link.problem):
             return False
         if not self._mounted:
-            return False  # ``screen_mounted`` comes back here
+            return False  # ``screen_mounted`` redraws, which calls this method again
         self._on_probation = None
         if link.state is LinkState.LIVE:
             return False
@@ -115,10 +130,10 @@ class OpenClusters:
         try:
             session = self._app.session_factory.context(name)
         except BackendError as error:
-            # Not through a workspace, which would put its own cluster's name first.
+            # ``Workspace.show_toast`` would prefix the message with the name of an unrelated cluster.
             self._app.main.toast.add(f"Context {name}: {error} {error.hint}".strip())
             return None
-        # An unused session has not connected, and needs no clean-up.
+        # If the context is already open, the new session is discarded. It has not connected, so it needs no clean-up.
         same = (one for one in self.all if (one.session.id, one.session.endpoint) == (session.id, session.endpoint))
         return next(same, None) or self._mount(session, position)
 
@@ -130,7 +145,10 @@ class OpenClusters:
         return workspace
 
     def _mount(self, session: Session, position: int, start: Location | None = None) -> Workspace:
-        """Adds a workspace in the background: at ``start``, or at the view that is on screen if that is a list."""
+        """Opens a cluster without showing it: mounts its widgets hidden, and starts connecting.
+
+        Its first page is ``start``. By default, it is the type of list that is on screen now, such as Services.
+        """
         view, screen = self.current.nav.location.view, self._app.main
         start = start or (self._start if view in {*PAGE_IDS, "contexts"} else Location(view))
         workspace = self._add(session, start, position)
@@ -147,7 +165,7 @@ class OpenClusters:
         if workspace is self.current:
             return
         if isinstance(self.current.prompt_pane.prompt, LeavePrompt):
-            self.current.prompt_pane.leave()  # what it lists would be out of date on return
+            self.current.prompt_pane.leave()  # its list of unfinished work would be out of date when the user returns
         previous, self.current = self.current, workspace
         self._app.gather_frames()
         with self._app.batch_update():
@@ -166,7 +184,9 @@ class OpenClusters:
     # Closing
 
     def close_current(self) -> None:
-        """Closes the cluster on screen, asking first if that would end anything."""
+        """Closes the cluster on screen. Asks first if it has unfinished work, such as a running shell or a change in
+        progress.
+        """
         workspace = self.current
 
         def close() -> None:
@@ -187,14 +207,14 @@ class OpenClusters:
         self.all.remove(workspace)
         self.update_states()
         self._unsubscribe.pop(workspace)()
-        # Not a task of another workspace, which may itself be closed next.
+        # No workspace owns this task, because closing that workspace would cancel it.
         self._closing[workspace] = task = asyncio.create_task(workspace.aclose(), name="close")
         task.add_done_callback(lambda _: self._closed(workspace))
         self._app.main.chrome.update()
 
     def _closed(self, workspace: Workspace) -> None:
         del self._closing[workspace]
-        gc.unfreeze()  # the first clusters were frozen with the other objects of start-up
+        gc.unfreeze()  # ``gc.freeze`` at startup would otherwise keep the closed cluster from being collected
         if self._freeze_timer is not None:
             self._freeze_timer.cancel()
         self._freeze_timer = asyncio.get_running_loop().call_later(FREEZE_DELAY, _freeze)
@@ -204,7 +224,11 @@ class OpenClusters:
         confirm_leaving(self.current, self.all, self._exit, quitting=True)
 
     def _exit(self) -> None:
-        """Exits. Shells are closed first, so that the user sees the error if a copy of a service is left behind."""
+        """Closes all shells, then exits the app.
+
+        Closing a shell also removes the temporary copy of a service that it ran in, if any. If that fails, the app
+        stays open so that the user sees the error.
+        """
         closing = [work for workspace in self.all for work in workspace.shells.close_for_exit()]
 
         async def exit_when_removed() -> None:
@@ -231,14 +255,14 @@ class OpenClusters:
         self._states = {one: worst_state(one.cluster.snapshot, one.session.clock()) for one in shown}
 
     def tabs(self) -> tuple[ClusterTab, ...]:
-        """Returns each cluster's name and worst state; nothing while only one is open."""
+        """Returns the name and overall health of each open cluster, for the header. Empty if only one is open."""
         return tuple(
             ClusterTab(one.session.context, state, current=one is self.current, pending=one.prompts.any_unanswered)
             for one, state in self._states.items()
         )
 
     def context_rows(self) -> list[ContextRow]:
-        """Returns all docker contexts, with the open ones and the one on screen marked."""
+        """Returns a row for each Docker context, including whether it is open and whether it is on screen."""
         opened = {one.session.id: one for one in self.all if not one.session.demo}
         return [
             replace(row, open=row.name in opened, current=opened.get(row.name) is self.current)
@@ -256,6 +280,6 @@ class OpenClusters:
 
 
 def _freeze() -> None:
-    """Frees the closed clusters, then excludes the remaining objects from garbage collection, as after start-up."""
+    """Collects the garbage left by closed clusters, then excludes all remaining objects from future collections."""
     gc.collect()
     gc.freeze()

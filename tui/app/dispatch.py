@@ -1,4 +1,4 @@
-"""Runs the action that a key, a ``:`` command or a palette entry stands for, in one workspace."""
+"""Runs the action for a key press, a ``:`` command or a command palette entry on one open cluster."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from tui.details.objects import is_connected, name_of
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
 
-#: Actions after which typed keys are meant for a shell.
+#: IDs of the actions that open a shell. Keys typed after one of them are meant for that shell.
 SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec", "shell.copy")
-#: What a replay steps by.
+#: The units in which the user can step through a recording.
 _UNITS = ("event", "minute")
 
 
@@ -76,7 +76,11 @@ async def _finish(work: Awaitable[None]) -> None:
 
 
 def call(workspace: Workspace, name: str, arguments: Sequence[str]) -> None:
-    """Runs the handler ``name``: one of ``_HANDLERS``, or else that of the open dialog or the current page."""
+    """Runs the action handler called ``name``.
+
+    App-wide handlers are looked up in ``_HANDLERS``, and names that start with ``dock.`` go to the shell and log panes.
+    Any other name is offered to the open dialog, then to the current page.
+    """
     if name in _HANDLERS:
         _HANDLERS[name](workspace, *arguments)
         return
@@ -167,7 +171,7 @@ def _refresh(workspace: Workspace) -> None:
 
 
 def _go_to_alarm(workspace: Workspace) -> None:
-    """Goes to the alarm that was just announced, in whichever cluster it fired."""
+    """Goes to the alarm of the notification that was just on screen, switching to its cluster if necessary."""
     clusters = workspace.app.clusters
     announced = [message.alarms_of for message in workspace.screen.toast.dismissed]
     source = next((one for one in (workspace, *clusters.all) if one in announced), workspace)
@@ -176,7 +180,7 @@ def _go_to_alarm(workspace: Workspace) -> None:
 
 
 def _session(workspace: Workspace, id: str, *, close: bool) -> None:
-    """Goes to the shell with this ID, in whichever cluster it runs, or closes it."""
+    """Focuses the shell with this ID, switching to its cluster if necessary. With ``close``, closes it instead."""
     for owner in workspace.app.clusters.all:
         for tab in owner.dock.tabs if owner.has_dock else ():
             if tab.terminal is None or str(tab.terminal.shell.id) != id:

@@ -1,4 +1,4 @@
-"""A cluster's dock: the tabs below or beside the page, and which of them has the keyboard."""
+"""The dock: a tabbed panel of shells and logs below or beside the main page. Each open cluster has its own."""
 
 from __future__ import annotations
 
@@ -38,9 +38,10 @@ if TYPE_CHECKING:
     from tui.emulation.shell import Shell
 
 _LOG_KINDS = EXEC_KINDS | {Kind.STACK, Kind.PROJECT}
-#: Seconds that the cursor must rest on a row before a log follows it, and seconds between checks of the hidden tabs.
+#: Seconds that the list's cursor must rest on a row before a log tab switches to that row's log, and seconds between
+#: checks of the hidden tabs for new output.
 FOLLOW_DELAY, NEWS_INTERVAL = 0.25, 0.5
-#: Below this screen height, a page that is not a list gets the dock's space.
+#: On a screen with fewer rows than this, the dock collapses while the focus is on a page that is not a list.
 _ROOMY_HEIGHT = 40
 _RESIZE_STEP = 0.1
 
@@ -49,14 +50,14 @@ class Focus(Enum):
     PAGE = auto()
     PANE = auto()
     MENU = auto()
-    """The user has pressed the prefix key, and the dock's own keys apply."""
+    """The user has pressed the prefix key (as in tmux), so keys now run dock commands, such as zoom or close tab."""
 
 
 @dataclass(eq=False, slots=True)
 class Tab:
     page: Page
     follows: bool = False
-    """Whether this log follows the cursor of the list."""
+    """Whether this tab always shows the log of the row that is selected in the main list."""
     news: News = News.NONE
 
     @property
@@ -65,10 +66,10 @@ class Tab:
 
 
 class Dock:
-    """Shows the tabs that were selected last, as many as fit.
+    """A tabbed panel of shells and logs below or beside the main page. Shows the most recently selected tabs that fit.
 
-    Their pages are children of the workspace's ``PageHost``, like the main page. So a page moves into the dock without
-    being mounted again, and its streams continue.
+    The tabs' widgets have the same parent as the main page. A page can therefore move into the dock without being
+    mounted again, and a log that it shows keeps streaming.
     """
 
     def __init__(self, workspace: Workspace) -> None:
@@ -77,9 +78,9 @@ class Dock:
         self.visible: list[Tab] = []
         self.focus, self.shape = Focus.PAGE, DockShape()
         self.page_layout = workspace.pane_layout
-        """The layout of the main page, in the space that the dock leaves."""
+        """The layout of the main page, in the space that the shell and log panes leave free."""
         self._recent: list[Tab] = []
-        """The tabs, the one selected last first."""
+        """All tabs, most recently selected first."""
         self._areas = DockAreas(None)
         self.strip, self._edge = HandleBar(id="dock-strip"), HandleLine(id="dock-edge")
         self._divider = HandleLine(id="dock-divider")
@@ -125,7 +126,11 @@ class Dock:
 
     @property
     def typed_into(self) -> TerminalPage | None:
-        """The shell that gets the keys. It keeps them after it has ended, so that they trigger nothing else."""
+        """The shell pane that receives key presses, if any.
+
+        A pane keeps receiving them after its shell has exited, so that further typing does not trigger the app's
+        shortcuts.
+        """
         terminal = self.current.terminal if self.focus is Focus.PANE else None
         return terminal if terminal is not None and not terminal.browsing else None
 
@@ -158,7 +163,7 @@ class Dock:
         self.arrange()
 
     def add(self, page: Page, *, follows: bool = False) -> Tab:
-        """Adds a tab. The caller must select it."""
+        """Adds a tab for ``page``. The caller must then call ``select`` to show it."""
         tab = Tab(page, follows)
         page.name_tab(self._workspace.ctx)
         self.tabs.append(tab)
@@ -169,7 +174,7 @@ class Dock:
         return tab
 
     def add_shell(self, shell: Shell, emulator: Emulator) -> Tab:
-        """Returns a shell's tab, adding it if necessary. The caller must select it."""
+        """Returns the tab of ``shell``, adding one if necessary. The caller must then call ``select`` to show it."""
         tab = self.tab_of(shell) or self.add(TerminalPage(shell, emulator))
         if tab.terminal is not None and tab.page.ready:
             tab.terminal.fit_shell()
@@ -190,14 +195,18 @@ class Dock:
         self.arrange()
 
     def ask_to_close(self, tab: Tab, asker: Workspace | None = None) -> None:
-        """Closes a tab, after a confirmation in the workspace ``asker`` if that ends or removes something."""
+        """Closes a tab. Asks first if that would end a shell's command, or remove the temporary service that it runs
+        in.
+
+        The confirmation appears in ``asker``, the cluster on screen, which defaults to the tab's own cluster.
+        """
         shell = tab.terminal.shell if tab.terminal is not None else None
         if shell is None or not shell.is_in_use:
             self.close(tab)
             return
         asker = asker or self._workspace
         state = "is still running" if shell.end is None else "may still be running"
-        text = "This removes the copy." if shell.one_off else f"{shell.command} {state}."
+        text = "This removes the temporary copy of the service." if shell.one_off else f"{shell.command} {state}."
         title = f"Close the shell {shell.target.where}?"
         prompt = YesNo(asker, title, (text,), "close", lambda yes: self.close(tab) if yes else None)
         prompt.names_cluster = asker is self._workspace
@@ -213,7 +222,7 @@ class Dock:
         if tab not in self.tabs:
             return
         if tab.terminal is not None and self._workspace.shells.is_busy:
-            self._workspace.shells.cancel()  # it may be about to take over this pane
+            self._workspace.shells.cancel()  # a shell that is still opening may be about to reuse this pane
         if tab is self.current and self.focus is not Focus.PAGE:
             self._set_focus(Focus.MENU if len(self.tabs) > 1 else Focus.PAGE)
         self.tabs.remove(tab)
@@ -225,16 +234,23 @@ class Dock:
     # Focus
 
     def enter(self, tab: Tab, *, browse: bool = False) -> None:
-        """Gives a tab the keyboard. With ``browse``, the keys of a shell's tab act on its scrollback."""
+        """Gives a tab the keyboard focus.
+
+        With ``browse``, keys in a shell's tab scroll and search its earlier output instead of being sent to the shell.
+        """
         if self._workspace.shells.is_busy:
-            self._workspace.shells.cancel()  # it would take the keyboard when it opens
+            self._workspace.shells.cancel()  # a shell that is still opening would steal the focus later
         self.select(tab)
         if tab.terminal is not None:
             tab.terminal.browse(browse)
         self._set_focus(Focus.PANE)
 
     def shell_failed(self) -> None:
-        """Makes an ended shell swallow the keys that are typed for its successor, which did not open."""
+        """Focuses the pane of an exited shell again, after a new shell failed to open in that pane.
+
+        The user may already be typing for the new shell. The pane discards those keys, so that they do not act as
+        shortcuts.
+        """
         if self.in_menu and self._has_ended(self.current):
             self.enter(self.current)
 
@@ -249,13 +265,17 @@ class Dock:
         if focus is Focus.PAGE:
             self.shape = replace(self.shape, zoomed=False)
         if (progress := workspace.prompt_pane.prompt) is not None and not progress.takes_keys and self.typed_into:
-            workspace.close_dialog(progress)  # it covers the shell, which takes the key that closes it
+            workspace.close_dialog(progress)  # it would cover the shell, and esc would go to the shell
         self.arrange()
         if workspace.page.ready:
             workspace.page.focus_pane()
 
     def back(self) -> None:
-        """Handles ``esc`` in a pane: returns from the scrollback, leaves the detail, clears the filter, or leaves."""
+        """Handles ``esc`` in a shell or log pane.
+
+        A shell's pane stops browsing its scrollback. Other panes do the first of these that applies: leave the detail
+        view, clear the filter, or return the focus to the main page.
+        """
         tab = self.current
         if tab.terminal is not None:
             self.enter(tab)
@@ -268,7 +288,7 @@ class Dock:
             self.leave()
 
     def mouse_down(self, x: int, y: int) -> None:
-        """Moves the focus to the pane at a position on the screen."""
+        """Moves the focus to the pane or page that was clicked. ``x`` and ``y`` are screen coordinates."""
         y -= self._host.region.y
         clicked = (
             tab for tab, area in zip(self.visible, self._areas.panes, strict=True) if Region(*area).contains(x, y)
@@ -280,7 +300,7 @@ class Dock:
             self.leave()
 
     def clicked(self, act: str) -> None:
-        """Handles a click on the tab strip."""
+        """Handles a click on the row of tabs. ``act`` names what was clicked, such as ``tab:0`` or ``zoom``."""
         name, _, number = act.partition(":")
         if self._workspace.overlay_takes_keys or not self.tabs:
             return
@@ -298,7 +318,12 @@ class Dock:
     # Keys
 
     def menu_key(self, event: events.Key) -> None:
-        """Handles a key after the prefix. Of the keys of the app, only those that act on no object work here."""
+        """Handles a key pressed after the prefix key (as in tmux), which normally runs a command such as zoom or close
+        tab.
+
+        Of the app's other shortcuts, only global ones such as help and quit work here; none that acts on a selected
+        object does.
+        """
         workspace, keymap = self._workspace, self._workspace.keymap
         if (action := keymap.mode_keys.find(event.key, ("dock",))) is not None:
             workspace.run_action_spec(action)
@@ -312,7 +337,7 @@ class Dock:
         else:
             if event.is_printable:
                 workspace.input_guard.interrupt()  # the user may be typing a command
-            workspace.hint(f"not a key of the dock; {keymap.key('dock.leave')} goes to the list")
+            workspace.hint(f"not a dock command; {keymap.key('dock.leave')} returns to the list")
 
     def act(self, name: str) -> None:
         if self.tabs or name in ("prefix", "add"):
@@ -326,7 +351,7 @@ class Dock:
         elif self._host.location.view in DOCKABLE_IDS:
             self._add_page()
         else:
-            self._workspace.hint(f"the dock is empty; {self._workspace.keymap.key('dock.add')} opens a log there")
+            self._workspace.hint(f"no shell or log pane is open; {self._workspace.keymap.key('dock.add')} opens a log")
 
     def _add_page(self) -> None:
         workspace, target = self._workspace, next(iter(self._host.page.targets), None)
@@ -373,13 +398,13 @@ class Dock:
     def _pin(self) -> None:
         tab = self.current
         if tab.page.location.view != "logs":
-            self._workspace.hint("only a log can follow the cursor")
+            self._workspace.hint("only a log tab can follow the selected row")
             return
         follows = not tab.follows
         for other in self.tabs:
             other.follows = other.follows and not follows
         tab.follows = follows
-        self._workspace.hint("the log follows the cursor" if follows else "the log is pinned")
+        self._workspace.hint("the log follows the selected row" if follows else "the log is pinned")
         self._follow()
         self.arrange()
 
@@ -392,7 +417,7 @@ class Dock:
 
     def _move(self) -> None:
         if self._space[0] < BESIDE_WIDTH:
-            self._workspace.hint(f"a dock beside the list needs {BESIDE_WIDTH} columns")
+            self._workspace.hint(f"placing the dock beside the list needs {BESIDE_WIDTH} columns")
         else:
             self._reshape(beside=not self.shape.beside, zoomed=False)
 
@@ -410,7 +435,7 @@ class Dock:
         self.arrange()
 
     def footer(self, width: int) -> Line:
-        """Returns the footer while a shell or the dock itself has the keyboard."""
+        """Returns the footer's key hints while a shell has the focus, or after the user has pressed the prefix key."""
         workspace, keymap = self._workspace, self._workspace.keymap
         if (terminal := self.typed_into) is not None:
             ended = terminal.shell.end is not None
@@ -439,7 +464,7 @@ class Dock:
 
     @property
     def _space(self) -> tuple[int, int]:
-        """The size of the area that the page and the dock share."""
+        """The (columns, rows) that the main page and the shell and log panes share."""
         width, height = self._workspace.size
         return width, max(0, height - 1 - (0 if self._fills_screen else 1 + self._workspace.pane_layout.tabs))
 
@@ -460,7 +485,7 @@ class Dock:
         return layout(area.width, area.height + 3, workspace.detail_size)
 
     def arrange(self) -> None:
-        """Brings the layout, the tab strip and the footer up to date."""
+        """Recomputes which shell and log panes are visible and where, and redraws their tabs and the footer."""
         workspace, (width, height) = self._workspace, self._space
         crowded = workspace.size.height < _ROOMY_HEIGHT and self._host.nav.location.view not in LIST_IDS
         collapsed = self.focus is Focus.PAGE and (self.shape.collapsed or crowded or is_too_low(height))
@@ -468,7 +493,7 @@ class Dock:
         visible = [tab for tab in self.tabs if tab in self._recent[: len(areas.panes)]]
         for tab in self.tabs:
             if tab.page.ready and (tab in visible or tab in self.visible):
-                tab.news, _ = News.NONE, tab.page.news()  # the user has seen it
+                tab.news, _ = News.NONE, tab.page.news()  # the user has seen this tab's output
         if workspace.on_screen or self._areas.page is None:
             workspace.screen.show_bars(not self._fills_screen)
         if (areas, visible) != (self._areas, self.visible):
@@ -494,7 +519,11 @@ class Dock:
         workspace.watch_soon()
 
     def _prefix_presses(self, tab: Tab) -> int | None:
-        """Returns how often to press the prefix for the dock's keys to act on a tab; ``None`` if that is not enough."""
+        """Returns how many times the user must press the prefix key before a command such as "close" applies to
+        ``tab``.
+
+        Returns ``None`` if ``tab`` is not the selected tab, since such commands only act on that one.
+        """
         return {Focus.MENU: 0, Focus.PANE: 1, Focus.PAGE: 2}[self.focus] if tab is self.current else None
 
     def _regions(self, _width: int, _height: int) -> dict[str, Region]:
@@ -566,7 +595,10 @@ class Dock:
             self._follow_timer = self._host.set_timer(FOLLOW_DELAY, self._follow)
 
     def _follow(self) -> None:
-        """Shows the log of the row under the list's cursor. A row without a log leaves the last log in place."""
+        """Switches the log tab that follows the selection to the row now selected in the main list.
+
+        If that row has no log, the tab keeps showing the previous one.
+        """
         main, tab = self._host.page, next((tab for tab in self.tabs if tab.follows and tab.page.ready), None)
         key = next(iter(main.targets), None) if main.ready and not main.marked else None
         if tab is not None and key is not None and key.kind in _LOG_KINDS and tab.page.targets != (key,):

@@ -1,4 +1,4 @@
-"""Keeps the revisions and the drift of the stacks on screen up to date."""
+"""Loads the deploy history of the stacks on screen, and how each running stack differs from its last deploy (drift)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 
 #: Number of stacks that are read at the same time, and seconds before a failed read is repeated.
 _CONCURRENCY, _RETRY = 4, 10.0
-#: What a stack's revisions depend on, and what its service specs depend on.
+#: Two values that show when a stack must be read again. The first changes with its saved revisions, the second with its
+#: services and their networks.
 _Versions = tuple[object, object]
 
 
@@ -28,19 +29,27 @@ def _versions(snapshot: Snapshot, stack: Stack) -> _Versions:
 
 
 class DriftReader:
-    """Reads a stack again only after one of its services or revisions has changed."""
+    """Loads and caches how each stack differs from its last deploy (its drift).
+
+    A stack is read again only after one of its services, or one of the revisions saved at each deploy, has changed.
+    """
 
     def __init__(self, workspace: Workspace) -> None:
         self._workspace = workspace
         self.by_stack: Mapping[str, StackDrift] = {}
-        """The mapping is replaced on each update."""
+        """How each stack differs from its last deploy, by stack name. An update replaces the mapping instead of
+        mutating it.
+        """
         self._read_at: dict[str, _Versions] = {}
         self._not_before: dict[str, float] = {}
         self._running: set[str] = set()
         self._gate = asyncio.Semaphore(_CONCURRENCY)
 
     def request(self, names: Iterable[str]) -> None:
-        """Starts reading those of the stacks that have revisions and are out of date."""
+        """Starts comparing the stacks in ``names`` with their last deploy, in the background.
+
+        Skips stacks that have no saved deploy, and stacks whose cached result is still current.
+        """
         snapshot = self._workspace.cluster.snapshot
         recorded = {name for name, stack in snapshot.stacks.items() if stack.own_configs}
         if self.by_stack.keys() - recorded:

@@ -31,9 +31,10 @@ class FilterInput:
         self._edit: LineEdit | None = None
         self._before = ""
         self._history: list[str] = []
-        """Earlier entries without duplicates, newest last."""
+        """Earlier filters without duplicates, newest last."""
         self._at = 0
-        """Position in the history: 0 is none, 1 the newest."""
+        """Which earlier filter is being shown: 1 is the newest, and 0 means that the user is not browsing the history.
+        """
 
     @property
     def active(self) -> bool:

@@ -1,4 +1,4 @@
-"""The app's only Textual screen: the layout, and the routing of keys to the cluster on screen."""
+"""The app's only Textual screen. It lays out the widgets, and routes key presses to the cluster that is being shown."""
 
 from __future__ import annotations
 
@@ -28,12 +28,14 @@ if TYPE_CHECKING:
     from tui.app.workspace import Workspace
     from tui.widgets.handle import Handle
 
-#: Actions whose global keys also work while a dialog, a prompt or the palette has the keyboard.
+#: Actions whose global keys also work while a dialog, a prompt or the command palette has the focus.
 _ABOVE_DIALOGS = ("quit", "cluster.next")
 
 
 class MainScreen(SteadyScreen):
-    """Holds the header, the tab bar, the footer, the toast, and the widgets of every open cluster."""
+    """The app's only screen. Holds the header, tab bar, footer and pop-up messages, and the widgets of every open
+    cluster.
+    """
 
     BLANK = True
     DEFAULT_CSS = """
@@ -98,18 +100,24 @@ class MainScreen(SteadyScreen):
         self.workspace.fit()
 
     def show_bars(self, shown: bool) -> None:
-        """Shows the header and, if there is room, the tab bar. A zoomed pane takes their place."""
+        """Shows or hides the header and the tab bar. They are hidden while a shell or log pane fills the screen.
+
+        The tab bar also stays hidden if the screen has too few rows for it.
+        """
         self.chrome.context_bar.display = shown
         self.chrome.tab_bar.display = shown and self.pane_layout.tabs
 
     def set_focus(self, widget: Widget | None, scroll_visible: bool = True, from_app_focus: bool = False) -> None:
-        """Focuses a widget, unless it belongs to a cluster in the background or to a page without the keyboard."""
+        """Focuses a widget, unless it is outside the page that currently receives key presses.
+
+        This keeps a hidden cluster or another pane from stealing the focus.
+        """
         workspace = self.workspace
         if widget is None or (workspace.page if workspace.has_dock else workspace.pages) in widget.ancestors:
             super().set_focus(widget, scroll_visible, from_app_focus)
 
     def focus_pane_at(self, x: int, y: int) -> None:
-        """Gives the keyboard to the page or the dock's pane under the pointer."""
+        """Moves the keyboard focus to the main page, shell or log pane under the mouse, unless a dialog is active."""
         if self.workspace.has_dock and not self.workspace.overlay_takes_keys:
             self.workspace.dock.mouse_down(x, y)
 
@@ -134,7 +142,7 @@ class MainScreen(SteadyScreen):
             paint_now(self)
 
     def update_raw_keys(self) -> None:
-        """Has the terminal's input delivered unparsed while a shell has the keyboard."""
+        """Turns off Textual's key parsing while a shell has the focus, so that the shell gets its input unchanged."""
         self.dnet.capture_keys(self.keymap.prefix if self.workspace.shell_with_keys is not None else None)
 
     def on_key(self, event: events.Key) -> None:
@@ -162,7 +170,7 @@ class MainScreen(SteadyScreen):
             if key not in ("escape", "ctrl+c") or not workspace.shells.cancel():
                 workspace.typed_ahead.key(event)
         elif not accepted and key not in ("escape", "ctrl+c"):
-            reason = "pause before pressing a key of the dock" if workspace.in_dock_menu else ""
+            reason = "typed too fast; wait a moment, then press it again" if workspace.in_dock_menu else ""
             workspace.hint(f"key ignored: {reason or 'typed too soon after this prompt opened'}")
         elif workspace.in_dock_menu:
             workspace.dock.menu_key(event)
@@ -172,10 +180,10 @@ class MainScreen(SteadyScreen):
             workspace.press(key)
 
     def _to_shell(self, event: events.Key | events.Paste) -> bool:
-        """Passes input to the shell that has the keyboard, if one has. Returns whether the input is dealt with."""
+        """Sends a key press or paste to the shell that has the focus, if any. Returns whether it was consumed."""
         workspace, terminal = self.workspace, self.workspace.shell_with_keys
         if terminal is None:
-            # Raw keys were typed for a shell that has lost the keyboard since, as by a click.
+            # Drop unparsed keys: they were typed for a shell that has since lost the focus, e.g. by a click.
             return isinstance(event, events.Key) and event.key == "raw" and not workspace.typed_ahead.active
         self.toast.dismiss_on_input(event)
         if isinstance(event, events.Key) and self.keymap.is_prefix(event.key):
@@ -188,7 +196,7 @@ class MainScreen(SteadyScreen):
         return self.keymap.is_global(key) and any(self.keymap.is_bound_to(key, action) for action in _ABOVE_DIALOGS)
 
     def _escape_discards_input(self) -> bool:
-        """Returns whether ``esc`` would discard typed text. If so, the first ``esc`` only closes an open toast."""
+        """Returns whether ``esc`` would discard typed text. If so, the first ``esc`` only closes a pop-up message."""
         workspace = self.workspace
         prompt, dialog = workspace.prompt_pane.prompt, workspace.dialog.content
         if workspace.command.is_open:
@@ -217,7 +225,7 @@ class MainScreen(SteadyScreen):
         elif not accepted:
             workspace.hint("paste ignored: too soon after this prompt opened")
         elif workspace.in_dock_menu:
-            workspace.hint("paste ignored: press enter to go into the pane")
+            workspace.hint("paste ignored: press enter to focus the pane first")
         elif not (any(target.paste(event.text) for target in workspace.inputs) or workspace.page.paste(event.text)):
             self._paste_command(event.text)
 

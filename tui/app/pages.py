@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 class PageHost(PlannedWidget):
     """Holds a cluster's pages and its navigation history. Mounts a page on first use, and shows one at a time.
 
-    The pages in the dock are its children too, but are not in ``by_id``.
+    The shell and log panes of the dock are also children of this widget, but are not in ``by_id``.
     """
 
     BLANK = True
@@ -43,7 +43,7 @@ class PageHost(PlannedWidget):
         self._state_page: StatePage | None = None
         self._tables: dict[str, TableSpec[Any]] = {}
         self._pending = False
-        """Whether the current location has yet to be opened, because its cluster was in the background."""
+        """Whether opening the current page has been put off until this cluster is on screen again."""
         self._focused: Widget | None = None
 
     def compose(self) -> ComposeResult:
@@ -97,8 +97,10 @@ class PageHost(PlannedWidget):
         self._show_location()
 
     def back(self) -> None:
-        """Does the first of these that applies: leave the detail pane, clear the filter, turn off the problems-only
-        filter, unmark the marked rows, go up to the parent page, or leave the replay.
+        """Handles ``esc`` on the main page by undoing one level.
+
+        Does the first of these that applies: leave the detail pane, clear the filter, turn off the problems-only
+        filter, unmark the marked rows, go up to the parent page, or return from a replay to the live cluster.
         """
         workspace, page, current = self._workspace, self.page, self.location
         if page.pane in ("detail", "lanes"):
@@ -135,7 +137,10 @@ class PageHost(PlannedWidget):
             self._show_location()
 
     def release(self) -> Page:
-        """Gives up the current page, which keeps running, and goes back to where the user came from."""
+        """Detaches and returns the current page, so that it can move into a pane of its own without being closed.
+
+        The main area goes back to the page that the user came from.
+        """
         self._workspace.filter_input.end()
         location = self.location
         self.nav.amend(location)
@@ -185,7 +190,7 @@ class PageHost(PlannedWidget):
         self._pending = not workspace.on_screen
         if self._pending:
             return
-        # Changes that arrived while the page was mounting need no frame of their own.
+        # Include the changes that arrived while the page was mounting, so that they need no separate redraw.
         workspace.ctx = workspace.render_context()
         if workspace.has_dock:
             workspace.dock.arrange()
@@ -210,7 +215,7 @@ class PageHost(PlannedWidget):
         """Shows a full-page error if the engine is unreachable or denies access. Otherwise restores the page."""
         workspace, page = self._workspace, self._state_page
         content = states.whole_screen(workspace.ctx, workspace.session, workspace.size.width)
-        if content is None or self.nav.location.view == "contexts":  # that list is the way to another engine
+        if content is None or self.nav.location.view == "contexts":  # the user needs that list to switch engines
             if page is not None and page.display:
                 page.display = False
                 self._show_location()
@@ -236,7 +241,10 @@ class PageHost(PlannedWidget):
             self._workspace.screen.chrome.update()
 
     def hide(self) -> None:
-        """Hides the pages. The current one stays open, so that a log, capture or form continues where it was."""
+        """Hides the pages when the user switches to another cluster.
+
+        The current page is not closed, so that a log, packet capture or form is still there when the user returns.
+        """
         self._focused = self._workspace.screen.focused
         self.display = False
 

@@ -39,7 +39,7 @@ class PaletteProvider(Provider):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self._context: ActionContext = self._workspace.context()
-        """Action context from when the palette was opened, including the selected row."""
+        """The current page and selected rows at the time the palette was opened. The chosen action applies to them."""
 
     @property
     def _workspace(self) -> Workspace:

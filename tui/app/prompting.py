@@ -45,7 +45,8 @@ class PromptScheduler:
         self._requested_nodes: dict[str, float] = {}
         """Expiry time of each of the user's requests to connect to a node, by node ID."""
         self._unless_blocked: set[str] = set()
-        """The requested nodes whose host key and password prompts must wait for the user to choose SSH."""
+        """IDs of the nodes whose host key and password prompts stay queued until the user chooses to connect over SSH.
+        """
         self._last_answered: tuple[object, float] | None = None
         """``Question.key`` of the last answered question, and a deadline. If the same question is asked again before
         the deadline, it opens immediately.
@@ -75,8 +76,9 @@ class PromptScheduler:
         For the next ``REQUEST_WINDOW`` seconds, SSH prompts for that node, such as a password request, open
         immediately. Normally they are queued, so that they do not interrupt the user.
 
-        ``unless_blocked`` excludes the prompts that ``reach`` asks about first. With ``when_free``, a prompt that is
-        already pending does not take the keyboard from an input.
+        With ``unless_blocked``, host key and password prompts stay queued, because the user is first asked whether to
+        use SSH at all. With ``when_free``, a prompt that is already waiting does not open while the user is typing in
+        an input.
         """
         self._requested_nodes[node_id] = asyncio.get_running_loop().time() + REQUEST_WINDOW
         (self._unless_blocked.add if unless_blocked else self._unless_blocked.discard)(node_id)
@@ -85,7 +87,10 @@ class PromptScheduler:
             self._open_login(question, unsolicited=when_free)
 
     def expects(self, node_id: str) -> bool:
-        """Returns whether ``expect_login`` still applies. It ends when the user skips or postpones a prompt."""
+        """Returns whether the user is still waiting to log in to this node, as recorded by ``expect_login``.
+
+        This becomes false when the user skips or postpones an SSH prompt.
+        """
         return node_id in self._requested_nodes
 
     async def reach(
@@ -97,7 +102,11 @@ class PromptScheduler:
         patient: bool = True,
         changes: bool = False,
     ) -> bool:
-        """See ``PromptQueue.reach``."""
+        """Connects to the nodes that an action needs, asking the user how if SSH fails. Returns ``False`` if the user
+        cancels.
+
+        Nodes that are already connected or down are skipped. ``PromptQueue.reach`` describes the options.
+        """
         snapshot = self.workspace.cluster.snapshot
         nodes = (snapshot.nodes.get(id) for id in dict.fromkeys(node_ids) if not is_connected(snapshot, id))
         missing = [node.id for node in nodes if node is not None and node.state != "down"]
@@ -112,8 +121,8 @@ class PromptScheduler:
     def open_next(self) -> None:
         """Opens the next queued question for the user, such as a confirmation or an SSH password prompt.
 
-        If a dialog is already open but does not have the focus, focuses that dialog instead. If nothing is queued, asks
-        how to reach the nodes that SSH does not.
+        If a dialog is already open but does not have the focus, focuses that dialog instead. If nothing is queued but
+        SSH has failed for some nodes, offers other ways to connect to them.
         """
         dialog, ctx = self.workspace.dialog, self.workspace.render_context()
         held = held_questions(ctx)
@@ -182,7 +191,7 @@ class PromptScheduler:
         return yes
 
     def _withdraw(self, question: Dialog) -> None:
-        """Removes a prompt whose answer is no longer needed, whether it is open or deferred."""
+        """Removes a prompt whose answer is no longer needed, whether it is on screen or still queued."""
         if not self.workspace.screen.is_running:
             return
         self.workspace.close_dialog(question)
@@ -278,7 +287,7 @@ class PromptScheduler:
         if self.ctx.snapshot.engine is None:
             return True  # there is nothing else to show until the first engine responds
         if self.workspace.typed_ahead.active and question not in held_questions(self.workspace.render_context()):
-            return True  # a shell may be waiting for it, and would receive the key that opens prompts as text
+            return True  # the shell being opened may need this login, and all keys are buffered for that shell
         if self.workspace.page.expects_question(question):
             return True
         return any(self._question_for(node) == question for node, end in self._requested_nodes.items() if end > now)
@@ -297,7 +306,7 @@ class PromptScheduler:
         """
         progress = self.workspace.prompt_pane.prompt
         if progress is not None and not progress.takes_keys:
-            self.workspace.close_dialog(progress)  # it would take the esc that is meant for the question
+            self.workspace.close_dialog(progress)  # the progress message would take the esc meant for the question
         self.workspace.open_dialog(question)
         if unsolicited:
             self.workspace.input_guard.interrupt()

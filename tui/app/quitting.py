@@ -22,7 +22,10 @@ _MAX_ROWS = 5
 def confirm_leaving(
     workspace: Workspace, ending: Sequence[Workspace], leave: Callable[[], None], *, quitting: bool
 ) -> None:
-    """Calls ``leave``, after asking in ``workspace`` if any of the ``ending`` workspaces has unfinished work."""
+    """Calls ``leave``, which quits or closes the clusters in ``ending``. Asks first if any of them has unfinished work.
+
+    The confirmation appears in ``workspace``, the cluster on screen.
+    """
     if isinstance(workspace.prompt_pane.prompt, LeavePrompt):
         workspace.hint(f"y: {workspace.prompt_pane.prompt.verb.lower()}; n or esc: stay")
         return
@@ -42,7 +45,7 @@ def confirm_leaving(
     if not (sent or dropped or running):
         leave()
         return
-    # A plan arriving during this prompt would replace it with another prompt.
+    # Cancel the changes that are still being planned, because their confirmation would replace this prompt.
     for waiting in tuple(workspace.active_changes.planned):
         waiting.on_button("cancel")
     workspace.command.close()
@@ -50,7 +53,11 @@ def confirm_leaving(
 
 
 def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
-    """Returns warnings about the work that was already sent to the engine, and about the work that was not."""
+    """Returns two lists of warnings to show before a cluster is closed.
+
+    The first is about changes that were already sent to the engine. The second is about work that would be dropped,
+    such as an unsent form or a running file copy.
+    """
     sent, dropped = workspace.active_changes.messages(workspace.joining())
     dropped += filter(None, [workspace.pages.page.unsent_warning])
     copies = workspace.running_copies

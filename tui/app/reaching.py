@@ -1,4 +1,7 @@
-"""Connects to the nodes that an action needs, and asks the user how if SSH does not reach them."""
+"""Connects to the nodes that an action needs. If SSH fails for some of them, asks the user how to connect instead.
+
+The alternative to SSH is dnet-tui's relay service, a temporary swarm service with a task on each of those nodes.
+"""
 
 from __future__ import annotations
 
@@ -29,20 +32,23 @@ if TYPE_CHECKING:
     from tui.app.prompting import PromptScheduler
     from tui.app.workspace import Workspace
 
-#: Seconds to wait for the other nodes' first attempts, so that one question covers them all.
+#: Seconds to wait for the first connection attempts to the other nodes, so that one dialog can cover all failures.
 SETTLE = 2.0
-#: Seconds within which a node's status shows a new attempt or its success. Until then it may report the last failure.
+#: Seconds that a node's status may take to reflect a new connection attempt. Until then it may show the last failure.
 GRACE = 1.0
-#: Seconds until a wait is shown, and between its updates.
+#: Seconds before the progress message appears, and between its updates.
 _TICK = 0.25
 
 
 class _StoppedWaiting(Exception):
-    """Raised when the user stops waiting."""
+    """Raised when the user cancels waiting for nodes to connect."""
 
 
 def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
-    """Returns the command that connects to this manager from the machine that the user logged in from."""
+    """Returns a ``dnet-tui -H ssh://user@manager`` command for the user to run on their own workstation.
+
+    It is suggested when dnet-tui runs on a manager that cannot log in to the other nodes.
+    """
     node = snapshot.nodes.get(snapshot.node_id)
     user, host = "USER", (node.address or node.name) if node is not None else "MANAGER"
     if local and not own_container.inside():
@@ -55,25 +61,34 @@ def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
 
 
 class NodeReach:
-    """Gets a workspace's actions to their nodes, and starts and ends its relay service."""
+    """Connects to the nodes that a user's action needs, and asks the user what to do if SSH fails.
+
+    It also starts and stops dnet-tui's relay service, the temporary swarm service that reaches nodes without SSH.
+    """
 
     def __init__(self, workspace: Workspace, nodes: Nodes) -> None:
         self._workspace, self._cluster, self._nodes = workspace, workspace.cluster, nodes
         self._prompts: PromptScheduler = workspace.prompts
         self._declined = False
-        """Whether the user said no, so that actions that can do with fewer nodes no longer ask."""
+        """Whether the user has declined to connect. Actions that can run without some nodes then do not ask again."""
         self._chose_ssh = False
-        """Whether the user chose SSH, so that further nodes' prompts open without the question."""
+        """Whether the user chose SSH over the relay service. Login prompts for further nodes then open without asking
+        again.
+        """
         self._allowed_helpers = False
         self._unservable: set[str] = set()
-        """The nodes of which the user was last told that the relay service cannot serve them."""
+        """IDs of the nodes that were reported to the user as not reachable through dnet-tui's relay service."""
 
     async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool, changes: bool) -> bool:
-        """See ``PromptQueue.reach``."""
+        """Connects to the nodes that an action needs, asking the user how if SSH fails. Returns ``False`` if the user
+        cancels.
+
+        ``PromptQueue.reach`` describes the options.
+        """
         limit = None if patient else SETTLE
 
         def tried(ctx: RenderContext) -> bool:
-            # An action that can do without a node does not wait for its retries.
+            # An action that can run without a node waits only for the first connection attempt, not for retries.
             links = ctx.snapshot.links
             first = (id for id in node_ids if id not in links or links[id].state is LinkState.CONNECTING)
             return not self._any_busy(first if optional else node_ids, ctx)
@@ -82,7 +97,7 @@ class NodeReach:
             return bool(self._blocked(node_ids, ctx, host)) or tried(ctx)
 
         def finished(ctx: RenderContext) -> bool:
-            # A request to a node would wait for ever for the answer to its prompt, so the prompt is declined.
+            # Decline the unanswered SSH prompts, or requests to those nodes would wait for them forever.
             self._answer(self._questions(self._blocked(node_ids, ctx, host), ctx), None)
             return tried(ctx)
 
@@ -90,7 +105,7 @@ class NodeReach:
             if not optional:
                 await self._attempt(node_ids, lambda ctx: all(self._is_current(id, ctx) for id in node_ids), GRACE)
             await self._attempt(node_ids, decided, limit)
-            if not (patient or optional):  # the relay service takes longer than SSH, above all behind a firewall
+            if not (patient or optional):  # the relay service takes longer than SSH, especially with a firewall
                 await self._wait(node_ids, lambda ctx: not self._any_busy(self._first_links(node_ids, ctx), ctx))
             ctx = self._workspace.render_context()
             needs_choice = self._blocked(node_ids, ctx, host)
@@ -111,13 +126,15 @@ class NodeReach:
         return True
 
     async def offer(self) -> None:
-        """Asks about all nodes that SSH does not reach, at the user's request."""
+        """Shows the dialog that offers other ways to connect, for all nodes where SSH has failed. The user asked for
+        it.
+        """
         self._nodes.connect_all()
         with contextlib.suppress(_StoppedWaiting):
             await self._settle()
             node_ids = blocked_nodes(self._workspace.render_context())
             if not node_ids:
-                self._workspace.hint("no node is waiting for a way to be reached")
+                self._workspace.hint("no node needs another connection method")
             elif await self._resolve(node_ids, optional=False, host=False):
                 live = [node_id for node_id in node_ids if is_connected(self._cluster.snapshot, node_id)]
                 if live:
@@ -125,7 +142,10 @@ class NodeReach:
                 self._raise_if_link_failed(id for id in node_ids if id not in self._unservable)
 
     async def end(self) -> None:
-        """Ends the relay service, after a warning if shells, port forwards or file copies use it."""
+        """Removes dnet-tui's relay service, the temporary swarm service that reaches nodes without SSH.
+
+        Asks first if shells, port forwards or file copies are using it.
+        """
         workspace, served = self._workspace, self._nodes.swarm_link.served
         forwards = sum(one.node_id in served for one in workspace.forwards.open.values())
         copies = sum(one.node_id in served for one in workspace.running_copies)
@@ -149,7 +169,10 @@ class NodeReach:
     async def _attempt(
         self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None
     ) -> None:
-        """Contacts the nodes, and waits until ``done``. Meanwhile, a prompt for a key's passphrase opens at once."""
+        """Starts connecting to the nodes, and waits until ``done`` returns true, or for at most ``limit`` seconds.
+
+        If an SSH key needs its passphrase meanwhile, that prompt opens immediately.
+        """
         try:
             for node_id in node_ids:
                 self._prompts.expect_login(node_id, unless_blocked=True)
@@ -161,7 +184,11 @@ class NodeReach:
                 self._prompts.done(node_id)
 
     async def _resolve(self, node_ids: Sequence[str], *, optional: bool, host: bool) -> bool:
-        """Asks until none of the nodes needs a choice any more. Returns ``False`` if the user declines."""
+        """Asks the user how to connect to the nodes where SSH has failed, and carries out the choice.
+
+        The user can retry SSH, or start a temporary swarm service that relays the connections. The dialog reappears if
+        SSH fails again. Returns ``False`` if the user declines.
+        """
         link, again = self._nodes.swarm_link, False
         while needed := self._blocked(node_ids, self._workspace.render_context(), host):
             if link.automatic:
@@ -190,7 +217,7 @@ class NodeReach:
         return True
 
     async def _settle(self) -> None:
-        """Waits briefly for the first attempts on all nodes."""
+        """Waits up to ``SETTLE`` seconds until the first SSH attempt to every node has succeeded or failed."""
         await self._wait((), lambda ctx: not self._trying(ctx), SETTLE)
 
     async def _choices(self, again: bool) -> Choices:
@@ -220,7 +247,11 @@ class NodeReach:
         )
 
     async def _ask(self, choices: Choices, needed: Sequence[str], optional: bool) -> tuple[bool, str]:
-        """Returns whether the user consents to the relay service, and ``ReachDialog.instead``."""
+        """Shows the dialog that offers to reach nodes through a temporary swarm service instead of SSH.
+
+        Returns (whether the user agreed, other outcome). The other outcome is ``ssh`` if the user chose to retry SSH,
+        ``obsolete`` if the dialog was no longer needed, and otherwise empty.
+        """
         dialogs: list[ReachDialog] = []
 
         def build(answer: Callable[[bool], None]) -> ReachDialog:
@@ -231,9 +262,10 @@ class NodeReach:
         return await self._prompts.confirmed(build), dialogs[0].instead
 
     async def _use_ssh(self, needed: Sequence[str]) -> bool:
-        """Tries SSH again. Asks about the unknown host keys of all nodes, and for the passwords of those needed.
+        """Retries SSH on all nodes where it failed, and shows the login prompts that come up.
 
-        Returns ``False`` if the user goes back instead of trying.
+        Unknown host keys are confirmed for all nodes at once. Passwords are requested only for the ``needed`` nodes.
+        Returns ``False`` if the user backs out.
         """
         ctx = self._workspace.render_context()
         everyone = blocked_nodes(ctx)
@@ -253,9 +285,10 @@ class NodeReach:
         return True
 
     async def _has_login(self, needed: Sequence[str], ctx: RenderContext) -> bool:
-        """Returns whether the user has a key, or else says that they have a password.
+        """Returns whether logging in to the ``needed`` nodes is worth trying.
 
-        A server tells whether it accepts passwords only after its host key is trusted.
+        If there is no SSH key for any of them, asks whether the user has a password. The SSH server cannot be asked
+        instead, because it reveals whether it accepts passwords only after its host key has been trusted.
         """
         obstacles = {id: ctx.access_status[id].obstacle for id in self._blocked(needed, ctx, False)}
         keyless = {id: one for id, one in obstacles.items() if one is not None and one.step is SshStep.KEY}
@@ -279,9 +312,9 @@ class NodeReach:
         await self._wait(node_ids, lambda _: not go() or not {*questions} & {*self._prompts.waiting})
 
     async def _outcome(self, node_ids: Sequence[str], *, or_question: bool = False) -> bool:
-        """Waits until new attempts on the nodes have succeeded or failed.
+        """Waits until the connection attempts that were just started to these nodes have succeeded or failed.
 
-        With ``or_question``, returns ``True`` as soon as one of them has a prompt for the user.
+        With ``or_question``, returns ``True`` as soon as one of the nodes needs an answer to an SSH prompt.
         """
 
         def asks(ctx: RenderContext) -> bool:
@@ -301,7 +334,11 @@ class NodeReach:
     async def _wait(
         self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None = None
     ) -> None:
-        """Waits until ``done``, and shows the progress of ``node_ids``. Raises ``_StoppedWaiting`` on ``esc``."""
+        """Waits until ``done`` returns true, or for at most ``limit`` seconds, and shows the nodes' connection
+        progress.
+
+        Raises ``_StoppedWaiting`` if the user presses ``esc``.
+        """
         workspace, waited = self._workspace, 0.0
         progress, pane = WaitingForNodes(workspace, node_ids), workspace.prompt_pane
         try:
@@ -322,17 +359,23 @@ class NodeReach:
     # The state of the nodes
 
     def _blocked(self, node_ids: Iterable[str], ctx: RenderContext, host: bool) -> list[str]:
-        """Returns the nodes that need the user's choice. With ``host``, a login without the engine is enough."""
+        """Returns the nodes where SSH has failed and the user has yet to choose how to connect.
+
+        With ``host``, the caller needs only an SSH login, so a node is left out if the login works but its Docker
+        engine is not accessible.
+        """
         obstacles = ((id, ctx.access_status[id].obstacle) for id in node_ids if is_blocked(id, ctx))
         return [id for id, obstacle in obstacles if not (host and obstacle and obstacle.step is SshStep.ENGINE)]
 
     def _first_links(self, node_ids: Iterable[str], ctx: RenderContext) -> list[str]:
-        """Returns the nodes that use the relay service, and whose first attempt has not failed."""
+        """Returns the nodes whose first connection attempt through dnet-tui's relay service is still in progress."""
         relayed = (id for id in node_ids if (status := ctx.access_status.get(id)) and status.relay)
         return [id for id in relayed if (link := ctx.snapshot.links.get(id)) and link.state is LinkState.CONNECTING]
 
     def _can_log_in(self, node_ids: Sequence[str], ctx: RenderContext) -> bool:
-        """Returns whether SSH lacks nothing but the user's answers, as far as is known."""
+        """Returns whether SSH is likely to work on all these nodes once the user answers their host key or password
+        prompts.
+        """
         obstacles = (ctx.access_status[id].obstacle for id in node_ids)
         has_key = not any(one is not None and one.step is SshStep.KEY for one in obstacles)
         return bool(node_ids) and (has_key or self._chose_ssh) and all(self._questions((id,), ctx) for id in node_ids)
@@ -354,7 +397,11 @@ class NodeReach:
         return report is not None and report.phase in (LinkPhase.OPENING, LinkPhase.ASKING)
 
     def _is_current(self, node_id: str, ctx: RenderContext) -> bool:
-        """Returns ``False`` while a failure has no obstacle, as in the moment after the user has asked for a retry."""
+        """Returns whether a node's connection status is up to date.
+
+        Right after the user asks for a retry, it is not: the node still counts as failed, but the cause has been
+        cleared and the new attempt has not started.
+        """
         link, status = ctx.snapshot.links.get(node_id), ctx.access_status.get(node_id)
         failed = link is not None and link.state in (LinkState.DENIED, LinkState.UNREACHABLE)
         return not failed or bool(status and (status.obstacle or status.relay)) or self._is_busy(node_id, ctx)
@@ -363,12 +410,12 @@ class NodeReach:
         return not self._is_busy(node_id, ctx) or bool(self._questions((node_id,), ctx))
 
     def _trying(self, ctx: RenderContext) -> list[str]:
-        """Returns the nodes of which it is not known yet whether SSH reaches them."""
+        """Returns the nodes whose SSH connection attempt has neither succeeded nor failed yet."""
         statuses = ((id, ctx.access_status.get(id)) for id, node in ctx.snapshot.nodes.items() if node.state != "down")
         return [id for id, one in statuses if not (one and (one.obstacle or one.relay)) and self._is_busy(id, ctx)]
 
     def _questions(self, node_ids: Iterable[str], ctx: RenderContext) -> list[Question]:
-        """Returns the prompts that the logins to the nodes wait for."""
+        """Returns the unanswered SSH prompts, such as password requests, that hold up the logins to these nodes."""
         asked = dict.fromkeys(question_of(ctx.access_status.get(node_id), ctx) for node_id in node_ids)
         waiting = {*self._prompts.waiting}
         return [question for question in asked if question is not None and question in waiting]

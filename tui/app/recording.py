@@ -1,4 +1,4 @@
-"""Records an open cluster, if the setting ``record.while_open`` is on."""
+"""Records a cluster's history for later replay while the UI is open, if the setting ``record.while_open`` is on."""
 
 from __future__ import annotations
 
@@ -15,12 +15,15 @@ if TYPE_CHECKING:
     from tui.app.workspace import Workspace
     from tui.config import RecordSettings
 
-#: Seconds between attempts to take over from another recorder.
+#: Seconds between attempts to start recording while another process is recording the same cluster.
 _RETRY_DELAY = 30.0
 
 
 async def record_while_open(workspace: Workspace, settings: RecordSettings) -> None:
-    """Runs until it is cancelled. While another process records the cluster, it waits without a message."""
+    """Records the cluster's history to disk until this coroutine is cancelled.
+
+    If another process is already recording the cluster, waits silently and takes over when that process stops.
+    """
 
     def on_start(_: Path) -> None:
         workspace.recorded = RECORDED

@@ -1,4 +1,4 @@
-"""Opens a replay as a workspace of its own, moves it through time, and returns to the live cluster."""
+"""Replay: shows a cluster as it was at a recorded time, steps through time, and returns to the live cluster."""
 
 from __future__ import annotations
 
@@ -31,25 +31,28 @@ if TYPE_CHECKING:
     from tui.app.workspace import Workspace
     from tui.render import LastLogLines
 
-#: The steps by the name of their action.
+#: How far each action moves through the recording, by action name.
 STEPS = {
     "previous-event": TimeStep(events=-1),
     "next-event": TimeStep(events=1),
     "previous-minute": TimeStep(seconds=-60),
     "next-minute": TimeStep(seconds=60),
 }
-#: Steps that are pressed during a read are taken together. More than these are dropped.
+#: Maximum number of steps that are queued while the recording is being read. They are then applied together.
 _MAX_STEPS = 20
-#: Seconds to wait for the engine, whose ID names the recording.
+#: Seconds to wait for the engine to respond. Its ID is needed to find the recording.
 _CONNECT_TIMEOUT = 30.0
-#: The views that span a period. A replay that starts from one of them opens the Overview.
+#: The views that show a period instead of a point in time. A replay that starts from one of them opens the Overview.
 _TIMELINE = ("timeline", "incident", "gaps")
-#: The kinds that the live cluster must load for the list of differences.
+#: The object types that the live cluster must load so that it can be compared with the recording.
 _COMPARED = frozenset({Kind.CONTAINER, Kind.CONFIG, Kind.SECRET})
 
 
 def file_session(path: str, at: str, now: float) -> Session:
-    """Opens a file at the time ``at``, or at its end. Blocks; raises ``BackendError`` and ``ValueError``."""
+    """Opens the recording file ``path`` for replay at the time ``at``, or at its end if ``at`` is empty.
+
+    Does blocking I/O. Raises ``BackendError`` or ``ValueError`` if the file or the time is unusable.
+    """
     from pathlib import Path
 
     from backends.recording.reader import open_recording
@@ -76,7 +79,7 @@ def file_session(path: str, at: str, now: float) -> Session:
 
 
 async def open_replay(live: Workspace, at: float, key: Key | None, *, settle: bool) -> None:
-    """Shows ``live``'s cluster at a recorded time, or says why that is not possible."""
+    """Opens a read-only view of the cluster ``live`` as it was recorded at time ``at``, or shows an error."""
     clusters, session = live.app.clusters, live.session
     try:
         await wait_until(live.cluster, lambda: _is_identified(live.cluster.snapshot), _CONNECT_TIMEOUT)
@@ -111,7 +114,7 @@ def _open_cluster(session: Session, at: float, settle: bool, view: str) -> Repla
         )
     recording = session.open_recording()
     if recording is None:
-        other = "" if view in _TIMELINE else " :timeline shows the past without one."
+        other = "" if view in _TIMELINE else " :timeline shows past incidents without a recording."
         raise NotRecorded("This cluster has no recording to replay.", hint=f"Start one with `dnet-tui record`.{other}")
     try:
         return ReplayCluster(recording, read_moment(recording, at, settle=settle))
@@ -121,7 +124,12 @@ def _open_cluster(session: Session, at: float, settle: bool, view: str) -> Repla
 
 
 def _start_location(shown: Location, snapshot: Snapshot, key: Key | None) -> Location:
-    """Returns the row of ``key`` if given, else the view on screen or the nearest one that a replay has."""
+    """Returns the page on which a replay opens.
+
+    If ``key`` is given, it is the list of that object's type, with the object selected. Otherwise it is the page
+    ``shown`` in the live cluster. If replays do not support that page, it is the list of the page's object, or else the
+    Overview.
+    """
     if key is not None and (view := f"{key.kind.value}s") in {spec.id for spec in LISTS}:
         return Location(view, cursor=key if key.id in getattr(snapshot, view) else None)
     if key is None and shown.view not in {*VIEWS_REFUSED, *_TIMELINE, "contexts", "help"}:
@@ -132,12 +140,18 @@ def _start_location(shown: Location, snapshot: Snapshot, key: Key | None) -> Loc
 
 
 def _portable(location: Location) -> Location:
-    """Drops the cursor of the Events view, whose rows each workspace numbers differently."""
+    """Makes a page's state usable when switching between a replay and the live cluster.
+
+    The selected row of the Events view is dropped, because the two number their events differently.
+    """
     return replace(location, cursor=None) if location.view == "events" else location
 
 
 def describe_miss(moment: ReplayedMoment) -> str:
-    """Says that the wanted time was not recorded, and which is shown instead; empty if it was recorded."""
+    """Returns a warning that the requested time is not in the recording, and that the nearest time is shown instead.
+
+    Returns an empty string if the requested time was recorded.
+    """
     if moment.at == moment.wanted:
         return ""
     before, after = around(moment.spans, moment.wanted)
@@ -151,7 +165,7 @@ def describe_miss(moment: ReplayedMoment) -> str:
 
 
 class RecordedAlarms(AlarmWatcher):
-    """The alarms as they were recorded. No rule is evaluated, and nobody is notified."""
+    """Provides the alarms stored in a recording, during a replay. It evaluates no rules and sends no notifications."""
 
     def check(self) -> None:
         self._next = None
@@ -162,12 +176,12 @@ class RecordedAlarms(AlarmWatcher):
 
 
 class ReplayControls:
-    """The controls of a workspace that shows a recording."""
+    """Moves through a cluster's recorded history during a replay, and returns to the live cluster."""
 
     def __init__(self, workspace: Workspace, cluster: ReplayCluster) -> None:
         self._workspace, self.cluster = workspace, cluster
         self.live: Workspace | None = None
-        """The workspace of the recorded cluster; ``None`` for a file."""
+        """The live cluster whose recording is being replayed; ``None`` if the recording was opened from a file."""
         self._target: tuple[float, Key | None, bool] | None = None
         self._steps: list[TimeStep] = []
         self._followers = 0
@@ -181,7 +195,11 @@ class ReplayControls:
         return await recorded_lines(self.cluster.last_lines(task.id))
 
     def shows_last_lines(self, action: ActionSpec, context: ActionContext) -> bool:
-        """Opens the newest failed task in place of a log. Returns ``False`` for other actions, or if there is none."""
+        """Handles a "logs" action during a replay by showing the details of the newest failed task.
+
+        A recording has no full logs, only the last lines of failed tasks. Returns ``False`` if ``action`` is not a logs
+        action, or if there is no failed task.
+        """
         if action.id not in ("logs", "logs.previous") or len(context.targets) != 1:
             return False
         key, snapshot = context.targets[0], context.snapshot
@@ -194,7 +212,7 @@ class ReplayControls:
             return False
         if (context.location.view, key) != ("describe", task.key):
             self._workspace.go(Location("describe", scope_with(context.location, task.key)))
-        self._workspace.hint("only the last lines of failed tasks were recorded")
+        self._workspace.hint("only the last log lines of failed tasks were recorded")
         return True
 
     # Moving
@@ -229,28 +247,39 @@ class ReplayControls:
             self.report_miss()
 
     def leave(self) -> None:
-        """Returns to the live cluster, at the same view and row. A file goes to its end."""
+        """Closes the replay and returns to the live cluster, at the same view and row.
+
+        A replay of a file has no live cluster, so it jumps to the end of the recording instead.
+        """
         workspace, live = self._workspace, self.live
         if live is None:
             self.go_to(self.cluster.spans[-1][1], None)
             return
         shown, left = workspace.pages.location, live.nav.location.view
         workspace.app.clusters.close_replay(workspace, live)
-        # The timeline, a form or a log waits where the user left it.
+        # If the live cluster was showing the timeline, a form or a log, stay on that page.
         if left not in {*VIEWS_REFUSED, *_TIMELINE} and shown.view not in PAGE_IDS - {"describe", "why"}:
             live.go(_portable(shown), replace=shown.view == left)
 
-    # The other side of the differences
+    # The present state, to which the replayed time is compared
 
     async def present(self) -> Snapshot | str:
-        """Returns the live state or the file's last one, or else why it is unknown."""
+        """Returns the state to compare the replayed time with: the live cluster's, or the last one in a recording file.
+
+        Returns an error message instead if the live cluster is not connected.
+        """
         if self.live is None:
             return await self.cluster.final_state()
         snapshot = self.live.cluster.snapshot
         return snapshot if snapshot.link.state is LinkState.LIVE else "The live cluster is not connected."
 
     def follow_present(self, on_change: Callable[[], None]) -> Callable[[], None]:
-        """Keeps the compared kinds of the live cluster up to date. Returns a function that ends this."""
+        """Calls ``on_change`` whenever the live cluster changes, so that its comparison with the replay can be
+        refreshed.
+
+        Meanwhile, the live cluster also keeps its containers, configs and secrets loaded. Returns a function that
+        unsubscribes.
+        """
         live = self.live
         if live is None:
             return lambda: None
@@ -273,7 +302,10 @@ class ReplayControls:
 
 
 def _describe_step(moment: ReplayedMoment, before: float, step: TimeStep) -> str:
-    """Returns a note on a step that did not go as far as usual, or crossed a gap."""
+    """Returns a status message after the user has stepped through a recording, such as ``the recording ends here``.
+
+    It is empty unless the step reached either end of the recording or skipped a gap in it.
+    """
     forwards = step.events + step.seconds > 0
     if step.events and moment.at == before:
         return f"no {'later' if forwards else 'earlier'} event was recorded"

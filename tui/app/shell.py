@@ -1,4 +1,7 @@
-"""Opens a shell in a container or on a node, and moves it between the real terminal and the dock."""
+"""Opens a shell in a container or on a node.
+
+A shell runs either directly in the user's terminal or in a pane inside the UI (the dock), and can move between the two.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,10 @@ def banner(workspace: Workspace, title: str, command: str) -> str:
 
 
 def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
-    """Describes how a shell or command ended. ``end`` is ``None`` if the user detached and there is no dock for it."""
+    """Returns a message such as ``sh in web.1 exited with code 1``, which says how a shell or command ended.
+
+    ``end`` is ``None`` if the user detached from a running shell that could not be kept in a pane.
+    """
     on_node = target.key.kind is Kind.NODE
     what = f"{command} {target.where}"
     if end is None:
@@ -57,23 +63,24 @@ def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
 
 @contextlib.contextmanager
 def _opening(workspace: Workspace) -> Iterator[None]:
-    """Replaces the progress message if a shell does not open."""
+    """Clears the "opening …" status message if the ``with`` block fails, or shows "cancelled" if the user cancels."""
     try:
         yield
     except _Cancelled:
         workspace.hint("cancelled")
     except Exception:
-        workspace.hint("")  # it is no longer opening
+        workspace.hint("")
         raise
 
 
 async def run_shell(
     workspace: Workspace, key: Key, request: ExecRequest, *, one_off: bool = False, docked: bool = False
 ) -> None:
-    """Runs an interactive shell or command in a container or on a node, in the dock or on the real terminal.
+    """Runs an interactive shell or command in a container or on a node.
 
-    With ``one_off``, it runs in a temporary task of the service ``key``. Raises ``BackendError`` if it cannot start,
-    for example because the image has no shell or the container has stopped.
+    With ``docked``, it opens in a pane inside the UI; otherwise it takes over the user's terminal. With ``one_off``, it
+    runs in a temporary copy of the service ``key``. Raises ``BackendError`` if it cannot start, for example because the
+    image has no shell or the container has stopped.
     """
     with _opening(workspace):
         if one_off:
@@ -91,7 +98,7 @@ async def run_shell(
 async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecRequest, docked: bool) -> None:
     from tui.screens.change.one_off import start_one_off
 
-    # What is typed until the plan is answered is not meant for the shell.
+    # Keys are buffered for the shell only after the user has confirmed the creation of the temporary copy.
     task = await start_one_off(workspace, service, request, workspace.typed_ahead.start)
     if task is None:
         raise _Cancelled
@@ -112,7 +119,11 @@ async def _run_in_one_off(workspace: Workspace, service: Key, request: ExecReque
 
 
 async def reopen(workspace: Workspace, shell: Shell) -> None:
-    """Opens a new shell where ``shell`` runs, or in what replaced its container. An ended shell's pane is reused."""
+    """Opens a new shell in the same container or node as ``shell``.
+
+    If the container has been replaced, the new shell opens in its replacement. If ``shell`` has exited, its pane is
+    reused.
+    """
     target, ended = shell.target, shell if shell.end is not None else None
     request = replace(target.request, tools=None if target.request.tools is None else "")
     with _opening(workspace):
@@ -133,13 +144,13 @@ async def reopen(workspace: Workspace, shell: Shell) -> None:
 
 
 async def return_to_terminal(workspace: Workspace, shell: Shell) -> None:
-    """Hands the real terminal to a shell in the dock."""
+    """Moves a running shell out of its pane in the UI, and attaches it directly to the user's terminal."""
     with _opening(workspace):
         if shell.end is not None or shell.emulator is None:
             raise BackendError("The shell has ended.")
         columns, rows = window(1)
         shell.set_size(columns, rows)
-        # The line feeds move what the terminal showed into its own scrollback.
+        # The line feeds push the terminal's previous content into its scrollback, so that it is not overwritten.
         await _use_terminal(workspace, shell, "\r\n" * rows + shell.emulator.restore())
 
 
@@ -151,7 +162,10 @@ async def _open(
     one_off: OneOff | None = None,
     into: Shell | None = None,
 ) -> None:
-    """Starts a shell and shows it. ``into`` is an ended shell whose pane it takes over."""
+    """Starts a shell, and shows it in a pane if ``docked``, otherwise directly in the user's terminal.
+
+    ``into`` is a shell that has exited; if given, the new shell reuses its pane.
+    """
     snapshot, key, request, tools_note = workspace.cluster.snapshot, target.key, target.request, ""
     if not is_connected(snapshot, target.node_id):
         workspace.hint(f"connecting to {target.node}; esc cancels")
@@ -221,8 +235,10 @@ async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSe
 
 
 async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> None:
-    """Hands the real terminal to a shell. Afterwards it is in the dock, unless it has never been there and the user
-    has ended it.
+    """Attaches a shell directly to the user's terminal until the shell exits or the user detaches.
+
+    Afterwards the shell is kept in a pane of the UI if it is still running, ended unexpectedly, or had a pane before.
+    Otherwise it is closed, and a message says how it ended.
     """
     tab = workspace.dock.tab_of(shell) if workspace.has_dock else None
     try:
@@ -246,13 +262,18 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
 
 
 def _is_interactive_shell(command: tuple[str, ...]) -> bool:
-    """Returns ``False`` for a command whose output the user has yet to read when it exits, such as ``sh -c ls``."""
+    """Returns whether ``command`` starts an interactive shell, such as ``bash -l``, as opposed to ``ls`` or ``sh -c
+    ls``.
+
+    The output of other commands must stay on screen after they exit, so that the user can read it.
+    """
     options = all(arg.startswith("--") or (arg.startswith("-") and "c" not in arg) for arg in command[1:])
     return not command or (command[0].endswith("sh") and options)
 
 
 async def _run_in_terminal(workspace: Workspace, shell: Shell, greeting: str) -> None:
-    """Connects the real terminal to a shell until it ends or the user presses the prefix key.
+    """Connects the user's terminal to a shell until the shell ends or the user detaches with the prefix key
+    (``ctrl+]``).
 
     If the shell dies, waits for Enter, so that keys meant for the shell do not trigger dnet-tui's shortcuts.
     """

@@ -1,4 +1,4 @@
-"""Finds the container in which to open a shell: a replica of a service, or the successor of an ended shell's."""
+"""Finds the container in which to open a shell: a replica of a service, or the replacement of a stopped container."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.emulation.shell import ShellTarget
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
 
-#: Seconds to wait for the list of a service's tasks, and for the task that replaces one.
+#: Seconds to wait for the list of a service's tasks, and for Swarm to replace a stopped task.
 _TASKS_TIMEOUT, _REPLACEMENT_TIMEOUT = 15.0, 30.0
 
 
@@ -62,7 +62,7 @@ async def load_replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...
     workspace.hint(f"locating the replicas of {name}; esc cancels")
     with _following_tasks(workspace, key):
         if not await wait_until(cluster, lambda: not tasks_unlisted(cluster.snapshot, key), _TASKS_TIMEOUT):
-            raise TimedOut(f"The manager has not listed the tasks of {name}.", hint="Try again.")
+            raise TimedOut(f"Timed out waiting for the manager to list the tasks of {name}.", hint="Try again.")
     workspace.hint("")
     targets = exec_targets(cluster.snapshot, key, can_connect=True)
     if isinstance(targets, str):
@@ -71,7 +71,11 @@ async def load_replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...
 
 
 async def _replacement(workspace: Workspace, target: ShellTarget, *, is_gone: bool) -> Key:
-    """Returns the replica of the same name, waiting for it if Swarm is starting it; or else the best other replica."""
+    """Returns the replica in which to reopen a shell that ran in one of a service's tasks.
+
+    Prefers the replica with the same name, such as ``web.1``, and waits for it if Swarm is still starting it. Otherwise
+    returns another running replica. Raises ``BackendError`` if there is none.
+    """
     cluster, service = workspace.cluster, Key(Kind.SERVICE, target.service_id)
 
     def replicas() -> list[ExecTarget]:
@@ -94,7 +98,11 @@ async def _replacement(workspace: Workspace, target: ShellTarget, *, is_gone: bo
 
 
 async def successor(workspace: Workspace, target: ShellTarget, *, is_gone: bool) -> Key:
-    """Returns where to open the next shell for ``target``. ``is_gone`` says that its container has stopped."""
+    """Returns the container, task or node in which to reopen a shell that ran in ``target``.
+
+    If the container has been replaced, returns its replacement. ``is_gone`` means that the old container is known to
+    have stopped, even if the manager still lists it as running.
+    """
     if target.service_id:
         return await _replacement(workspace, target, is_gone=is_gone)
     snapshot = workspace.cluster.snapshot

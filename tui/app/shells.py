@@ -1,4 +1,4 @@
-"""The life cycle of a cluster's shells: the one that is opening, those that are open, and those that are closing."""
+"""Opens, tracks and closes the interactive shells of one cluster."""
 
 from __future__ import annotations
 
@@ -21,25 +21,33 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
-#: Seconds before each further attempt to remove a copy of a service.
+#: Seconds before each retry of removing the temporary copy of a service that a shell ran in.
 _RETRY_DELAYS = (1.0, 10.0, 60.0)
 
 
 class Shells:
-    """Opens one shell at a time, with the steps in ``tui.app.shell``, which is imported on first use."""
+    """Opens, tracks and closes the interactive shells of one cluster. Only one shell can be in the process of opening.
+
+    The code that opens them, ``tui.app.shell``, is imported on first use.
+    """
 
     def __init__(self, workspace: Workspace) -> None:
         self._workspace = workspace
         self.open: list[Shell] = []
-        """The shells in the dock, and the one that has the real terminal."""
+        """All open shells, whether they are shown in a pane or attached directly to the user's terminal."""
         self._task: asyncio.Task[None] | None = None
         self._opening: set[asyncio.Task[None]] = set()
-        """``_task``, and its cancelled predecessors that are still removing a copy of a service."""
+        """The asyncio tasks that open shells. Includes cancelled tasks that are still removing a temporary service they
+        created.
+        """
         self._closing: set[Shell] = set()
 
     @property
     def is_busy(self) -> bool:
-        """Whether a shell is opening or has the real terminal; ``False`` in its own task, which may show prompts."""
+        """Whether a shell is being opened, or is attached directly to the user's terminal.
+
+        It is ``False`` inside the asyncio task that opens the shell, so that this task can still show its own prompts.
+        """
         task = self._task
         return task is not None and not task.done() and task is not asyncio.current_task()
 
@@ -91,14 +99,16 @@ class Shells:
         return True
 
     def close(self, shell: Shell, report: Callable[[], None] = lambda: None) -> asyncio.Task[None]:
-        """Removes a shell's tab and ends the shell in the background, since that takes a moment; then reports."""
+        """Removes a shell's tab at once, and ends the shell in the background. Calls ``report`` when the shell has
+        ended.
+        """
 
         async def close() -> None:
             try:
                 await shell.close()
             except BackendError:
                 if shell.one_off is not None:
-                    workspace.start_task(self._remove_later(shell.one_off), "remove the copy")
+                    workspace.start_task(self._remove_later(shell.one_off), "remove the temporary copy of the service")
                 raise
             finally:
                 self._closing.discard(shell)
@@ -112,7 +122,10 @@ class Shells:
         return workspace.start_task(close(), "close the shell")
 
     async def _remove_later(self, copy: OneOff) -> None:
-        """Retries the removal of a copy when the manager responds again. The user has seen the first error."""
+        """Retries removing the temporary copy of a service that a shell ran in, once the manager responds again.
+
+        Further failures are not shown, because the user has already seen the error of the first attempt.
+        """
         cluster = self._workspace.cluster
         for pause in _RETRY_DELAYS:
             await asyncio.sleep(pause)
@@ -123,11 +136,14 @@ class Shells:
                 return
 
     def close_for_exit(self) -> list[Awaitable[None]]:
-        """Closes the shells while the app can still show an error. The caller must await all that this returns."""
+        """Starts closing all shells before the app quits, while errors can still be shown on screen.
+
+        The caller must await every item of the returned list.
+        """
         return [*([self._stop_opening()] if self._opening else []), *map(self.close, self.open)]
 
     async def aclose(self) -> None:
-        """Ends what is left when the cluster is disconnected, also after a signal. Errors go to the log."""
+        """Closes all remaining shells when the cluster is disconnected, as on SIGTERM. Errors are only logged."""
         await self._stop_opening()
         closing = [shell.close() for shell in (*self.open, *self._closing)]
         for error in filter(None, await asyncio.gather(*closing, return_exceptions=True)):

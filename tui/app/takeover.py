@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 #: Number of polls, a millisecond apart, after which the takeover stops waiting.
 _POLLS = 200
-#: Poll limit for keys that wait for the feed: actions look up their objects in its snapshot.
+#: Number of polls for which queued keys wait for the cluster's data, which their actions need to look up objects.
 _FEED_POLLS = 5000
 
 
@@ -29,9 +29,9 @@ class Takeover:
 
     def __init__(self, startup: Startup) -> None:
         self._startup = startup
-        self.snapshot, startup.snapshot = startup.snapshot, None  # not kept beyond the takeover
+        self.snapshot, startup.snapshot = startup.snapshot, None  # so that it is freed after the takeover
         self.keys: deque[Event] = deque()
-        """Queued keys and pastes."""
+        """The key presses and pastes that arrived during startup. They are replayed once the app is on screen."""
 
     async def catch_up(self, cluster: Cluster) -> None:
         """Connects to the cluster and briefly waits for data, so that the app does not start with empty tables."""
@@ -57,7 +57,7 @@ class Takeover:
         Then replays the keys that the user typed during startup, one by one.
         """
         startup, driver, screen, cluster = self._startup, self._terminal, app.main, app.workspace.cluster
-        # Shells and editors get the terminal as it was found, not as the skeleton set it.
+        # Shells and editors must get the terminal's original settings, not those of the startup screen.
         driver.set_original_modes(startup.skeleton.attributes)
         await _until(lambda: not is_busy(app.screen))
         first_paint_valid = self.snapshot is not None and screen.size == startup.size
@@ -72,7 +72,8 @@ class Takeover:
             app.deliver(self.keys.popleft())
             await _until(lambda: not is_busy(app.screen))
         screen.typed_blind = False
-        while self.keys:  # typed after the app's own paint; waiting after each would never end for a held key
+        # These keys were typed after the app appeared. Waiting after each one would never finish if a key is held down.
+        while self.keys:
             app.deliver(self.keys.popleft())
 
 

@@ -26,7 +26,7 @@ WIDTH, ROWS = 62, 8
 class ToastMessage(Struct, frozen=True):
     text: str
     alarms_of: Workspace | None = None
-    """The workspace whose alarms the message lists, if it lists alarms."""
+    """If the message announces alarms, the cluster in which they fired; otherwise ``None``."""
 
 
 class Toast(Widget):
@@ -51,7 +51,7 @@ class Toast(Widget):
         return "\n".join(message.text for message in self.messages)
 
     def show_message(self, text: str, color: str = "err") -> None:
-        """Replaces all messages."""
+        """Shows ``text`` in the pop-up, replacing any messages that it shows now."""
         self._show(color, ToastMessage(text))
 
     def add(self, text: str, color: str = "err") -> None:
@@ -64,12 +64,14 @@ class Toast(Widget):
             self._show(color, ToastMessage(text), *self.messages)
 
     def show_alarms(self, workspace: Workspace, text: str, color: str) -> None:
-        """Shows a cluster's alarms below the other messages, in place of its earlier alarms."""
+        """Shows ``text``, a summary of one cluster's alarms, below any other messages. Replaces that cluster's last
+        summary.
+        """
         others = [message for message in self.messages if message.alarms_of is not workspace]
         self._show("err" if others else color, *others, ToastMessage(text, workspace))
 
     def _show(self, color: str, *messages: ToastMessage) -> None:
-        """Messages that are set before the toast is mounted are shown after mounting."""
+        """Displays ``messages``. If this widget is not mounted yet, they appear as soon as it is."""
         self.messages, self._color = messages, color
         self.display = True
         if self.is_attached:

@@ -1,4 +1,4 @@
-"""Everything that belongs to one open cluster."""
+"""``Workspace``, which holds the connection, pages, dialogs and background tasks of one open cluster."""
 
 from __future__ import annotations
 
@@ -66,17 +66,18 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
-#: Seconds the screen must be idle before the cluster is told what is visible.
+#: Seconds that the screen must be idle before the backend is told which data to fetch for it.
 WATCH_DELAY = 0.15
 #: Seconds after connecting until alarms start, so that the first list is not delayed.
 STARTUP_DELAY = 2.0
 
 
 class Workspace:
-    """One open cluster: its connection, pages, dialogs, alarms, port forwards, running changes, shells and dock.
+    """The UI state of one open cluster: its connection, pages, dialogs, alarms, port forwards, running changes and
+    shells.
 
-    A workspace keeps its cluster for life, and pages and dialogs reach a cluster only through their workspace. So
-    nothing that was started for one cluster can act on another. Implements ``PageUi`` and its extensions.
+    A workspace never switches to another cluster, and its pages and dialogs access the cluster only through it. An
+    operation started for one cluster can therefore never act on another. Implements ``PageUi`` and its subprotocols.
     """
 
     def __init__(self, app: DnetApp, session: Session, start: Location) -> None:
@@ -86,14 +87,16 @@ class Workspace:
         self.is_replay = session.replay is not None
         self.ctx = RenderContext(self.cluster.snapshot, session.clock(), replay=self.is_replay)
         self.first_snapshot: Snapshot | None = None
-        """The snapshot of the first paint, which is shown until ``start`` is called."""
+        """The cluster state that was drawn on the startup screen, before Textual loaded. It is shown until ``start`` is
+        called.
+        """
         self.pages = PageHost(self, start)
         self.nav = self.pages.nav
         self.command, self.prompt_pane, self.dialog = CommandPane(self), PromptPane(self), DialogWidget(self)
         self.filter_input = FilterInput(self)
         self.overlays = (self.command, self.prompt_pane, self.dialog)
         self.inputs = (*self.overlays, self.filter_input)
-        """The inputs that are offered a key before the page, in this order."""
+        """The dialogs and text inputs that get a chance to handle a key press before the page does, in this order."""
         self.prompts: PromptScheduler = PromptScheduler(self)
         self.active_changes = ActiveChanges()
         self.typed_ahead = TypedAhead()
@@ -113,17 +116,20 @@ class Workspace:
         self._alarms: AlarmWatcher | None = None
         self._recording: asyncio.Task[None] | None = None
         self.recorded = Interest()
-        """The data that is being recorded."""
+        """The data that must be fetched in the background because the cluster's history is being recorded."""
         self._forwards: Forwards | None = None
         self._copies: Copies | None = None
         self._last_logs: LastLinesReader | None = None
         self._drift: DriftReader | None = None
         self.located: frozenset[str] = frozenset()
-        """IDs of the services whose tasks a shell is waiting for."""
+        """IDs of the services whose tasks must be loaded because the user is opening a shell in one of them."""
         self.searched: frozenset[Kind] = frozenset()
-        """Kinds to list on all nodes whatever the page shows, while a typed name is being looked up."""
+        """Object types to list on all nodes, whichever page is shown, while a name typed in a ``:`` command is being
+        looked up.
+        """
         self.compared: frozenset[Kind] = frozenset()
-        """Kinds to keep up to date while a replay lists its differences from this cluster."""
+        """Object types to keep loaded while this live cluster is being compared with a replay of its recorded history.
+        """
         self._opening_replay: asyncio.Task[None] | None = None
         self._failover = ""
         self._on_shown = session.on_shown
@@ -203,7 +209,7 @@ class Workspace:
     # Life cycle
 
     async def start(self) -> None:
-        """Connects to the cluster and follows its changes. Does nothing the second time."""
+        """Connects to the cluster and starts updating the screen as it changes. Later calls do nothing."""
         if self._started or self.is_closed:
             return
         self._started, self.first_snapshot = True, None
@@ -220,7 +226,7 @@ class Workspace:
             self.replay.report_miss()
 
     def _report_failover(self, _: Changes) -> None:
-        """Tells the user that another manager is in use now, even while this cluster is in the background."""
+        """Warns the user when the connection has failed over to another manager, even if this cluster is hidden."""
         if self.cluster.snapshot.failover != self._failover:
             self._failover = self.cluster.snapshot.failover
             self.show_toast(self._failover, "warn")
@@ -246,7 +252,7 @@ class Workspace:
         return self.app.clusters.current is self
 
     def hide(self) -> None:
-        """Hides the pages and any open dialog, after another cluster has taken the screen."""
+        """Hides this cluster's pages and any open dialog, after the user has switched to another cluster."""
         if self.shells.cancel():
             self.show_toast("The shell was cancelled by switching to another cluster.", "warn")
         self.bridge.pause()
@@ -271,7 +277,7 @@ class Workspace:
             self.input_guard.interrupt()
 
     def redraw(self) -> None:
-        """Draws the cluster's current state, if it has started."""
+        """Redraws the screen with the cluster's current state. Does nothing before ``start`` has been called."""
         if self._started:
             self.bridge.flush(whole=True)
 
@@ -295,7 +301,9 @@ class Workspace:
         await self.cluster.aclose()
 
     async def aclose(self) -> None:
-        """Ends everything that runs for this cluster and removes its widgets, while the app goes on."""
+        """Closes this cluster while the app keeps running: stops its background tasks, disconnects, and removes its
+        widgets.
+        """
         self.is_closed = True
         self.dialog.leave()
         self.prompt_pane.leave()
@@ -310,7 +318,7 @@ class Workspace:
             self._alarms.close()
         if self._last_logs:
             self._last_logs.stop()
-        await asyncio.sleep(0)  # lets the tasks whose prompts were just declined write that to the journal
+        await asyncio.sleep(0)  # lets changes whose prompts were just declined log that in the journal
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -323,7 +331,9 @@ class Workspace:
     # Frames
 
     def render_context(self) -> RenderContext:
-        """Returns what rendering needs right now: the cluster snapshot, the time and the states of the links."""
+        """Collects the data needed to draw the screen, such as the cluster state, the time and each node's connection
+        status.
+        """
         snapshot, nodes = self.first_snapshot or self.cluster.snapshot, self.cluster.nodes
         access_status = {}
         if nodes is not None:
@@ -349,7 +359,9 @@ class Workspace:
 
     @property
     def _can_draw(self) -> bool:
-        """False before the widgets are mounted, and during exit, when Textual removes them before updates stop."""
+        """Whether the widgets exist. They do not before they are mounted, or during exit, when updates may still
+        arrive.
+        """
         return self.app.is_running and self.screen.is_mounted and self.pages.page.is_attached
 
     def _frame(self, frame: Frame) -> None:
@@ -401,7 +413,7 @@ class Workspace:
         interest = self.pages.page.interest if self.on_screen else Interest(ALWAYS)
         if self._dock and self.on_screen:
             interest = self._dock.with_needs(interest)
-        # A forward follows its container's replacement.
+        # Port forwards need the container list, to switch to a container's replacement.
         kinds = self.searched | self.compared | ({Kind.CONTAINER} if self.forward_count else set())
         interest = interest.merged(Interest(kinds, self.located)).merged(self.recorded)
         if self._alarms:
@@ -412,7 +424,7 @@ class Workspace:
             self.read_drift()
 
     def read_drift(self) -> None:
-        """Starts reading the revisions and drift of the stacks on screen, if they are out of date."""
+        """Starts comparing the stacks on screen with their last deploy, unless the cached results are still current."""
         location, snapshot = self.nav.location, self.cluster.snapshot
         if location.view in ("stacks", "revisions", "describe") and self.on_screen and not self.is_closed:
             shown = [key.id for key in location.scope[-1:] if key.kind is Kind.STACK]
@@ -424,7 +436,10 @@ class Workspace:
                 self._drift.request(snapshot.stacks if location.view == "stacks" else shown)
 
     def _read_last_logs(self) -> None:
-        """Starts fetching the last log lines of the selected task if it has failed, or of a service's newest such."""
+        """Starts fetching the last log lines of the selected task, if it has failed.
+
+        If a service is selected, uses its most recently failed task.
+        """
         page = self.pages.page
         key = page.current_location.cursor or next(iter(page.targets), None)
         if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or page.pane == "log":
@@ -442,7 +457,9 @@ class Workspace:
         self.redraw_page(Changes(keys=frozenset({task.key})))
 
     def redraw_page(self, changes: Changes) -> None:
-        """Shows data that has arrived outside the snapshot."""
+        """Redraws the page after data has loaded that is not part of the cluster state, such as a failed task's log
+        lines.
+        """
         self.ctx = self.render_context()
         if self.pages.page.ready and self.on_screen:
             self.pages.page.frame(Frame(self.ctx, changes))
@@ -463,7 +480,7 @@ class Workspace:
 
     @property
     def page_layout(self) -> Layout:
-        """The layout of the main page, which shares the screen with the dock."""
+        """The layout of the main page, in the space that any shell and log panes leave free."""
         return self._dock.page_layout if self._dock else self.pane_layout
 
     @property
@@ -472,7 +489,7 @@ class Workspace:
 
     @property
     def page(self) -> Page:
-        """The page that has the keyboard: one in the dock, or else the main page, ``pages.page``."""
+        """The page that has the keyboard focus: a shell or log pane, or else the main page (``pages.page``)."""
         return self._docked_page or self.pages.page
 
     @property
@@ -485,7 +502,11 @@ class Workspace:
 
     @property
     def _user_navigates(self) -> bool:
-        """False for work that finishes after the user has moved on. It must not move the keyboard out of the dock."""
+        """Whether the running code is a direct response to the user's latest key press.
+
+        It is false for a background task that finishes after the user has pressed other keys or is typing in a shell.
+        Such a task must not take the focus away from a shell or log pane.
+        """
         origin = KEY_ORIGIN.get()
         return self.shell_with_keys is None and (origin is None or origin.number == self.input_guard.count)
 
@@ -528,9 +549,11 @@ class Workspace:
     # Replay
 
     def replay_at(self, at: float, key: Key | None = None, *, settle: bool = True) -> None:
-        """Shows the cluster as it was at ``at``, at the row of ``key`` if given; or says why that is not possible.
+        """Shows the cluster as it was recorded at time ``at``, or an error if that is not possible. Selects ``key`` if
+        given.
 
-        With ``settle``, the time moves on by up to a few seconds, until the state shows what occurred at ``at``.
+        With ``settle``, the time advances by up to a few seconds, until the recorded state reflects what happened at
+        ``at``.
         """
         from tui.app.replay import open_replay
 
@@ -551,7 +574,11 @@ class Workspace:
         return resolve_time(text, now, replay.cluster.spans, self.session.clock(), file=replay.live is None)
 
     def refuses_in_replay(self, reason: str) -> bool:
-        """Returns whether this is a replay and there is a ``reason``, which it then shows."""
+        """Blocks an action that is not possible while replaying a recording: shows ``reason`` as an error and returns
+        ``True``.
+
+        Returns ``False`` for a live cluster, or if ``reason`` is empty.
+        """
         if self.is_replay and reason:
             self.show_toast(f"{reason[0].upper()}{reason[1:]}.", replace=True)
         return self.is_replay and bool(reason)
@@ -564,7 +591,10 @@ class Workspace:
 
     @property
     def overlay_takes_keys(self) -> bool:
-        """Like ``overlay_has_keys``, but includes the palette, and excludes a prompt that only shows progress."""
+        """Whether the ``:`` command line, a dialog, a prompt or the command palette receives the key presses.
+
+        Unlike in ``overlay_has_keys``, the palette counts, and a prompt that only shows progress does not.
+        """
         prompt = self.prompt_pane.prompt
         return (
             self.command.is_open
@@ -575,7 +605,9 @@ class Workspace:
 
     @property
     def shell_with_keys(self) -> TerminalPage | None:
-        """The shell in the dock that gets every key but the prefix."""
+        """The shell pane that has the focus, if any. It receives every key except the prefix key, which leaves the
+        pane.
+        """
         terminal = self._dock.typed_into if self._dock else None
         return None if terminal is None or self.overlay_takes_keys else terminal
 
@@ -737,7 +769,7 @@ class Workspace:
     @contextlib.contextmanager
     def suspended(self) -> Iterator[None]:
         if not self.on_screen:
-            raise SuspendNotSupported("its cluster is no longer on screen")
+            raise SuspendNotSupported("you have switched to another cluster")
         failure: Exception | None = None
         self.bridge.pause()
         try:

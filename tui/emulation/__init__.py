@@ -1,1 +1,1 @@
-"""Terminal emulation for the shells in the dock."""
+"""Terminal emulation, for showing shells in panes inside the UI."""

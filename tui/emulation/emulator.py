@@ -1,4 +1,6 @@
-"""A terminal for one program: interprets its output, tracks its modes and answers its queries."""
+"""Emulates a terminal for one program: interprets its output, tracks the modes that it sets, and replies to its
+queries.
+"""
 
 from __future__ import annotations
 
@@ -11,19 +13,19 @@ from tui.emulation.scanner import Kind, Scanner
 #: The caller feeds at most this many bytes before it yields to the event loop.
 FEED_SLICE = 2048
 MIN_SIZE, MAX_SIZE = (8, 2), (1000, 500)
-#: Further queries in the same slice get no reply.
+#: Maximum number of terminal queries that get a reply, per ``FEED_SLICE`` bytes of output.
 _MAX_REPLIES = 32
 #: Bytes of plain lines that are collected before they are written together.
 _MAX_BACKLOG = 64 * 1024
-#: Reset and the alignment pattern, which are too slow to run a thousand times in a slice.
+#: Full reset (RIS) and the alignment pattern (DECALN). Both redraw the whole screen, so repeats of them are skipped.
 _WHOLE_SCREEN: tuple[tuple[Kind, str], ...] = (("escape", "c"), ("escape", "#8"))
-#: Lines of text and SGR sequences in which no pen lasts past the end of a line. The last line may be cut anywhere.
+#: Lines of text with only SGR (style) sequences, where each line resets its style. The last line may be incomplete.
 _PLAIN_LINES = re.compile(
     rb"(?:[ -~\x80-\xff]++|\r\n|\x1b\[0?0?m"
     rb"|\x1b\[(?:(?!58)[0-9]{0,3};){0,15}(?!58)[0-9]{0,3}m[ -~\x80-\xff]*+(?!\r\n))*(?:\r|\x1b\[?[0-9;]*)?"
 )
 _CSI = re.compile(r"([<-?]?)([0-9;:]*)([ -/]*[@-~])")
-#: Underline styles and colours. avt ignores the former, and reads the latter as other attributes.
+#: Underline styles and colours. The emulation library, avt, ignores the styles and misreads the colours.
 _UNDERLINE = re.compile(r"(?<![^;])(?:([34]8;(?:5;\d*|2;\d*;\d*;\d*))|58(?:;5;\d*|;2;\d*;\d*;\d*|:[\d:]*);?|4:(\d))")
 _COLOR_QUERY = re.compile(r"\](1[01]);\?(\x07|\x1b\\)")
 
@@ -36,7 +38,7 @@ _INSERT, _NEWLINE = 4, 20
 
 
 class EmulatorMissing(Exception):
-    """The emulation library is not installed. The message gives the cause and the fix."""
+    """Raised if pyavt, the terminal emulation library, is not installed. The message tells the user how to get it."""
 
 
 def _clamped(columns: int, rows: int) -> tuple[int, int]:
@@ -44,9 +46,10 @@ def _clamped(columns: int, rows: int) -> tuple[int, int]:
 
 
 class Emulator:
-    """Emulates an xterm. No input makes it raise, hang or grow without bound.
+    """Emulates an xterm. No program output can make it raise an exception, hang, or use unbounded memory.
 
-    Rows are numbered from the start of the session: ``first`` is the oldest one kept, and the screen starts at ``top``.
+    Rows are numbered from the start of the session. ``first`` is the number of the oldest row in the scrollback, and
+    ``top`` is the number of the first row on the screen.
     """
 
     def __init__(self, columns: int, rows: int) -> None:
@@ -58,9 +61,9 @@ class Emulator:
                 "Install it, or use the tarball or the .deb."
             ) from error
         self.colors = (229, 229, 229), (0, 0, 0)
-        """The default foreground and background that programs are told about."""
+        """The default foreground and background colours as RGB, which are reported to a program that queries them."""
         self.fed = 0
-        """Number of bytes fed so far."""
+        """Number of bytes passed to ``feed`` so far."""
         self._screen = Screen(*_clamped(columns, rows))
         self._scanner = Scanner()
         self._private = {_AUTOWRAP, _CURSOR}
@@ -104,13 +107,17 @@ class Emulator:
         return self._screen.scrollback.stop
 
     def rows(self, start: int, stop: int) -> list[str]:
-        """Returns those of the numbered rows that exist, in the form of :mod:`tui.emulation.rows`."""
+        """Returns the rows numbered ``start`` to ``stop - 1`` from the scrollback and the screen, skipping any that do
+        not exist.
+
+        Each row is a string with ANSI style codes, as described in :mod:`tui.emulation.rows`.
+        """
         top = self.top
         on_screen = range(max(start - top, 0), min(stop - top, self.size[1]))
         return self._screen.scrollback.read(start, stop) + [self._screen.row(y) for y in on_screen]
 
     def take_bell(self) -> bool:
-        """Returns whether BEL arrived since the last call."""
+        """Returns whether the program has rung the terminal bell since the last call."""
         bell, self._bell = self._bell, False
         return bell
 
@@ -125,17 +132,24 @@ class Emulator:
                 self._screen.resize(*size)
 
     def restore(self) -> str:
-        """Returns sequences that reproduce the screen, cursor, pen, margins and modes on a terminal of this size."""
+        """Returns the escape sequences that reproduce this emulator's state on a real terminal of the same size.
+
+        The state covers the screen content, cursor, text style, scroll margins and modes.
+        """
         self._settle()
         dump = ""
-        for _ in range(2):  # after a panic, dump the rebuilt screen
+        for _ in range(2):  # if avt, a Rust library, panics the first time, dump the rebuilt screen
             with self._screen.guarded():
                 dump = dump or self._screen.dump()
         modes = self._private & (_TRACKING | {_APPLICATION_CURSOR, _SGR_MOUSE, _PASTE})
         return dump + "".join(f"\x1b[?{mode}h" for mode in sorted(modes)) + "\x1b=" * (_KEYPAD in self._private)
 
     def feed(self, data: bytes) -> bytes:
-        """Interprets the program's output. Returns the replies to its queries, which never quote the output."""
+        """Interprets a program's output. Returns the replies to any terminal queries in it, such as for the cursor
+        position.
+
+        A reply never repeats text from the output, so the output cannot inject input into the program.
+        """
         self.fed += len(data)
         replies: list[str] = []
         for start in range(0, len(data), FEED_SLICE):
@@ -150,11 +164,14 @@ class Emulator:
     # Floods of plain lines
 
     def _defer(self, data: bytes) -> bool:
-        """Adds ``data`` to the backlog if it is part of a flood of plain lines."""
+        """Buffers ``data`` instead of interpreting it, if it is part of a large burst of plain text lines.
+
+        Such lines are faster to write in bulk. Returns whether ``data`` was buffered.
+        """
         backlog = self._backlog
         if not backlog and (len(data) < FEED_SLICE // 4 or not self._scanner.idle):
             return False
-        # The cut between two slices can fall within a line break, a sequence or a character.
+        # A chunk may start in the middle of a line break, escape sequence or character, so check from the line's start.
         lines = bytes(backlog[backlog.rfind(b"\n") + 1 :]) + data if backlog else data.removeprefix(b"\n")
         plain = _PLAIN_LINES.match(lines) if b"\n" in data else None  # ``fullmatch`` would backtrack on failure
         if plain is None or plain.end() < len(lines):
@@ -193,7 +210,7 @@ class Emulator:
                 sequences = [token for token in sequences[:last] if token != costly] + sequences[last:]
         tokens = iter(sequences)
         panics = -1
-        # A panic loses only the token that caused it, unless there are many.
+        # If avt panics, continue with the next token. After three panics, the rest of ``data`` is dropped.
         for _ in range(3):
             if panics == self._screen.panics:
                 break
@@ -262,7 +279,7 @@ class Emulator:
                 screen.write(f"\x1b[{number}{final}")
             case "b":
                 screen.write(f"\x1b[{min(number, columns)}b")
-            case "S":  # a few bytes can scroll a whole screen, so a slice keeps only so many rows
+            case "S":  # a few bytes can scroll a whole screen, so limit the rows saved to the scrollback
                 self._scrolled += screen.write(f"\x1b[{number}S", keep=self._scrolled < FEED_SLICE // 4)
             case "M":  # avt treats lines deleted at the top as scrolled off
                 screen.write(f"\x1b[{number}M", keep=False)
@@ -287,7 +304,7 @@ class Emulator:
         if mode in _SCREENS:
             if on != self._screen.alternate:
                 self._screen.alternate = on
-                # Always save the cursor: a resize returns to the primary screen for a moment.
+                # Always save the cursor: ``Screen.resize`` briefly switches back to the primary screen.
                 self._screen.write("\x1b[?1049h\x1b[2J" if on else f"\x1b[?{mode}l")
         elif mode in _KNOWN:
             self._private -= _TRACKING if mode in _TRACKING else {mode}
@@ -297,7 +314,10 @@ class Emulator:
                 self._screen.write(f"\x1b[?{mode}{'lh'[on]}")
 
     def _reply(self, query: str, number: int) -> str:
-        """Returns the reply to a CSI sequence, without ``ESC [``; empty if it is not a query that we answer."""
+        """Returns the reply to a terminal query, such as "report cursor position", without the leading ``ESC [``.
+
+        Returns an empty string if the CSI sequence is not a supported query.
+        """
         match query, number:
             case "c", 0:
                 return "?62;22c"  # a VT220 with colours

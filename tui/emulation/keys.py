@@ -35,12 +35,15 @@ _SHIFTED = dict(zip("`1234567890-=[]\\;',./", '~!@#$%^&*()_+{}|:"<>?', strict=Tr
 _CONTROLS = {chr(code): chr(code & 0x1F) for code in range(0x40, 0x7F)}
 _CONTROLS |= dict(zip(" 2345678/-?\x7f", "\x00\x00\x1b\x1c\x1d\x1e\x1f\x7f\x1f\x1f\x7f\x08", strict=True))
 _CURSOR_KEY = re.compile(r"\x1b[\[O]([A-DFH])")
-#: The end marker, and ^c, which makes a shell abandon the paste and read the rest as typed.
+#: What would end a bracketed paste early: its end marker, and ^c, after which a shell reads the rest as typed input.
 _ENDS_PASTE = re.compile(r"\x1b(?=\[201~)|\x9b(?=201~)|\x03")
 
 
 def encode_key(key: str, character: str | None, modes: Modes) -> bytes:
-    """Encodes a key as Textual reports it. The result is empty if xterm sends nothing, as for shift by itself."""
+    """Converts a Textual key name, such as ``ctrl+left``, to the bytes that xterm sends for that key.
+
+    The result is empty if xterm sends nothing, for example for shift by itself.
+    """
     *modifiers, name = key.split("+") if len(key) > 1 else [key]
     name, bits = _HIGH_FUNCTION_KEYS.get(name, (name, 0))
     for modifier in modifiers:
@@ -59,7 +62,11 @@ def encode_key(key: str, character: str | None, modes: Modes) -> bytes:
 
 
 def encode_raw(text: str, modes: Modes) -> bytes:
-    """Encodes input from the user's terminal, which does not know the cursor key mode that the program has set."""
+    """Converts unparsed input from the user's terminal to the bytes to send to a program in the emulator.
+
+    Cursor keys are rewritten to match the program's cursor key mode (DECCKM), which the user's terminal does not know
+    about.
+    """
     return _encode(_CURSOR_KEY.sub("\x1bO\\1" if modes.application_cursor else "\x1b[\\1", text))
 
 

@@ -1,4 +1,4 @@
-"""Encodes mouse events for a program that has asked for them."""
+"""Encodes mouse events as xterm does, for a program that has enabled mouse reporting."""
 
 from __future__ import annotations
 
@@ -6,13 +6,16 @@ from typing import Literal
 
 from tui.emulation.modes import Modes, MouseTracking
 
-#: xterm's numbers, after 0 to 2 for the left, middle and right button.
+#: xterm's button numbers. The left, middle and right buttons are 0 to 2.
 NO_BUTTON, WHEEL_UP, WHEEL_DOWN = 3, 64, 65
 Action = Literal["press", "release", "move"]
 
 
 def encode_mouse(action: Action, button: int, x: int, y: int, modes: Modes, *, alt: bool, ctrl: bool) -> bytes:
-    """Returns what xterm sends for an event at a 0-based cell; empty if the program has not asked for such events."""
+    """Returns the bytes that xterm sends for a mouse event at column ``x`` and row ``y``, both counted from 0.
+
+    The result is empty if the program has not enabled reporting for this type of event.
+    """
     if action == "move":
         needed = MouseTracking.MOTION if button == NO_BUTTON else MouseTracking.DRAG
     else:

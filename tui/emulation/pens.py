@@ -1,4 +1,4 @@
-"""Converts the pens of a terminal's cells to Rich styles that suit the user's terminal and theme."""
+"""Converts the text styles of emulated terminal cells ("pens") to Rich styles for the user's terminal and theme."""
 
 from __future__ import annotations
 
@@ -11,15 +11,16 @@ from tui.look.tokens import Depth, Palette
 
 _ATTRIBUTES = {1: "bold", 2: "dim", 3: "italic", 4: "underline", 5: "blink", 7: "reverse", 9: "strike"}
 _SYSTEMS = {Depth.C256: ColorSystem.EIGHT_BIT, Depth.C16: ColorSystem.STANDARD}
-#: Added to a pen: the cell is selected or under the cursor.
+#: Suffix of a pen that inverts its style, for a cell that is selected or under the cursor.
 INVERTED = "!"
 
 
 @lru_cache(maxsize=2048)
 def pen_style(pen: str, palette: Palette) -> Style:
-    """Returns the style for avt's SGR parameters, or for a style of the theme if ``pen`` starts with a letter.
+    """Returns the Rich style for a terminal cell.
 
-    The default colours are the theme's. The first 16 colours stay those of the user's terminal.
+    ``pen`` holds ANSI style (SGR) parameters such as ``1;31``, or the name of a style in the theme. The default colours
+    come from the theme. The 16 basic ANSI colours are left for the user's terminal to define.
     """
     if pen.endswith(INVERTED):
         style = pen_style(pen[:-1], palette)
@@ -38,7 +39,7 @@ def pen_style(pen: str, palette: Palette) -> Style:
             colors[code // 10 in (4, 10)] = Color.from_ansi(code % 10 + 8 * (code >= 90))
     depth = palette.choice.depth
     if depth is Depth.MONO:
-        # Dark text on a lighter background is how programs mark a selection or a bar.
+        # Programs mark selections and status bars with dark text on a lighter background. Show that as reverse video.
         text, background = colors.get(False, Color.from_ansi(8)), colors.get(True, Color.from_ansi(0))
         if sum(background.get_truecolor()) > sum(text.get_truecolor()):
             attributes ^= {"reverse"}

@@ -1,7 +1,8 @@
-"""The compact form of a terminal row, and its conversion to cells and plain text.
+"""Stores a terminal row compactly as one string, and converts such a string to cells or plain text.
 
-A row is a string: text with SGR sequences that each start from the default pen, without trailing blanks, and followed
-by a newline if it continues on the next row. It takes far less memory than avt's cells.
+The string holds the row's text without trailing blanks. Each ANSI style (SGR) sequence in it gives the complete style,
+independent of earlier ones. It ends with a newline if the text wraps onto the next row. This takes far less memory than
+the cell objects of avt, the terminal emulation library.
 """
 
 from __future__ import annotations
@@ -26,14 +27,17 @@ _RUST_ESCAPE = re.compile(r"\\(?:u\{(\w+)\}|(.))")
 
 
 def row_of(line: Line) -> str:
-    """Converts a line of avt. Reads its ``repr``, which is many times faster than reading its cells."""
+    """Converts a ``Line`` of avt, the terminal emulation library, to a string with ANSI style codes.
+
+    Parses the line's ``repr``, which is many times faster than reading its cells.
+    """
     row = repr(line)[6:-2]
     if "\\\\" not in row:
         row = row.replace("\\u{1b}", "\x1b")
     if "\\" in row:
         row = _RUST_ESCAPE.sub(lambda match: match[2] or chr(int(match[1], 16)), row)
     row = row.removeprefix(_DEFAULT_PEN)
-    # The mark of a wrapped line can also be part of the text.
+    # avt appends "⏎" to a wrapped line, but the text itself may also contain that character.
     if row.endswith("⏎") and row.count("⏎") > line.text.count("⏎"):
         return row[:-1] + WRAPS
     last = row.rfind("\x1b")
@@ -56,17 +60,23 @@ def cell_width(char: str) -> int:
 
 
 def non_ascii(data: bytes) -> set[str]:
-    """Returns the characters of UTF-8 text that are not ASCII."""
+    """Returns the set of non-ASCII characters in the UTF-8 text ``data``."""
     return set() if data.isascii() else set(data.translate(None, _ASCII).decode(errors="replace"))
 
 
 def _mark_wide(match: re.Match[str]) -> str:
-    """Replaces each wide character with two cells. The first is NUL, with which a row cannot end."""
+    """Replaces each matched character with one placeholder per terminal cell, so that widths can be counted by length.
+
+    A double-width character becomes NUL and a space. The NUL lets ``count_rows`` avoid wrapping between its two halves.
+    """
     return "".join(["\0 " if cell_width(char) == 2 else " " for char in match[0]])
 
 
 def count_rows(text: str, columns: int) -> int:
-    """Returns the number of rows that lines with SGR sequences and without zero-width characters wrap into."""
+    """Returns how many terminal rows ``text`` fills when it is wrapped at ``columns``.
+
+    ``text`` may contain ANSI style codes, but no zero-width characters.
+    """
     text = _ANY_SGR.sub("", text)
     if not text.isascii():
         text = _MAYBE_WIDE.sub(_mark_wide, text)
@@ -83,18 +93,26 @@ def _safe(char: str) -> str:
 
 
 def printable(text: str) -> str:
-    """Replaces the characters of a row's text that are unsafe to print, keeping all others in their cells."""
+    """Replaces characters that are unsafe to print with placeholders of the same width, so that the columns stay
+    aligned.
+    """
     return text if is_simple(text) else "".join(map(_safe, text))
 
 
 def plain(row: str) -> str:
-    """Returns the text of a row, safe to print. Trailing blanks are kept only if the row wraps."""
+    """Returns a terminal row's text without style codes or unprintable characters.
+
+    Trailing blanks are kept only if the text wraps onto the next row.
+    """
     text = printable(_SGR.sub("", row).removesuffix(WRAPS))
     return text if row.endswith(WRAPS) else text.rstrip()
 
 
 def cells(row: str) -> tuple[list[str], list[str]]:
-    """Returns the text and the SGR parameters of each cell. The second cell of a wide character has no text."""
+    """Splits a terminal row into two lists: the character of each cell, and its ANSI style (SGR) parameters.
+
+    A double-width character takes two cells, the second of which is an empty string.
+    """
     texts: list[str] = []
     pens: list[str] = []
     parts = ["0", *_SGR.split(row.removesuffix(WRAPS))]

@@ -1,4 +1,6 @@
-"""Splits a program's output into text for avt and the control sequences that need our attention."""
+"""Splits a program's output into text that the terminal emulation library (avt) can take as it is, and escape sequences
+that dnet-tui must handle itself.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +28,10 @@ Kind = Literal["text", "csi", "string", "escape", "bell"]
 
 
 class Scanner:
-    """Decodes UTF-8 and finds whole sequences, however the stream is cut.
+    """Decodes terminal output as UTF-8 and splits it into text and complete escape sequences, across chunk boundaries.
 
-    avt is given only whole sequences, so its parser never waits in a state that we do not know about.
+    Only complete sequences are passed on, so the parser of the emulation library (avt) is never left in the middle of
+    one.
     """
 
     def __init__(self) -> None:
@@ -37,11 +40,16 @@ class Scanner:
 
     @property
     def idle(self) -> bool:
-        """Whether the stream so far ends with a whole character or sequence."""
+        """Whether no incomplete UTF-8 character or escape sequence is being buffered."""
         return not self._unfinished and not self._decoder.getstate()[0]
 
     def scan(self, data: bytes) -> Iterator[tuple[Kind, str]]:
-        """Yields the tokens that ``data`` completes. A sequence comes without its ``ESC``, a CSI without ``ESC [``."""
+        """Yields a (kind, text) pair for each run of text and each complete escape sequence in the next chunk of
+        output.
+
+        Sequences are yielded without their leading ``ESC``, or ``ESC [`` for CSI. An incomplete one is buffered for the
+        next call.
+        """
         text, self._unfinished = self._unfinished + self._decoder.decode(data), ""
         for match in _TOKEN.finditer(text):
             kind = match.lastgroup
@@ -66,6 +74,6 @@ class Scanner:
             if whole and len(body) < _MAX_SEQUENCE:
                 yield kind, body  # type: ignore[misc]
             elif not whole and match.end() == len(text):
-                # Of a sequence that is too long, keep enough to know that it is, and to find its end.
+                # Truncate an overlong sequence. Keep enough to still reject it as too long, and to find its end.
                 kept = body[:_MAX_SEQUENCE] + body[_MAX_SEQUENCE:][-1:]
                 self._unfinished = ("\x1b[" if kind == "csi" else "\x1b") + kept

@@ -1,4 +1,8 @@
-"""The cells of a terminal: avt, with scrollback, combining characters and recovery from its panics."""
+"""The screen content of an emulated terminal.
+
+Wraps avt, a terminal emulation library written in Rust. Adds scrollback, combining characters, and recovery from Rust
+panics.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +22,14 @@ from tui.emulation.scrollback import Scrollback
 from tui.text.clean import MAX_MARKS
 
 #: avt gives a combining mark a cell of its own. So a character with marks is replaced by a code point of the same
-#: width that no text uses, counted from these.
+#: width that no real text uses. This maps each width to the first such placeholder.
 _PLACEHOLDERS = {1: 0x10E000, 2: 0x3E000}
 _MAX_CLUSTERS = 4096
 _ALTERNATE = "\x9b?1047h"
 #: The state that avt's dump assumes, apart from an empty screen.
 _DEFAULTS = "\x1b[m\x1b[?6l\x1b[?7h"
 _BLANK = _DEFAULTS + "\x1b[r\x1b[4l\x1b(B\x0f\x1b[?25h\x1b[H\x1b[2J\x1b7"
-#: How a dump ends if the pen, the margins, the character set and the modes that affect printing are the defaults.
+#: How avt's dump ends if the style, margins, the character set and the modes that affect printing are the defaults.
 _ORDINARY = re.compile(r"\x1b\[m\x9b\d+;\d+H\x1b\[0m(\x9b\?25l)?(\x9b\?1h)?\Z")
 _DUMPED = re.compile(r"(\x1b\[[0-9;:?]*[@-~]|\x1b[()]?.|\r\n|[\x0e\x0f])")
 _PEN = re.compile(r"\x1b\[[0-9;:]*m")
@@ -37,7 +41,10 @@ _REPEAT = re.compile(r"(.)\x1b\[(\d+)b")
 
 @contextmanager
 def _without_stderr() -> Iterator[None]:
-    """Discards what is written to file descriptor 2, where Rust reports a panic before Python can catch it."""
+    """Redirects stderr to ``/dev/null`` during the ``with`` block.
+
+    When the Rust emulation library panics, it prints to stderr before Python can catch the exception.
+    """
     with ExitStack() as undo:
         with suppress(OSError):
             saved = os.dup(2)
@@ -50,7 +57,10 @@ def _without_stderr() -> Iterator[None]:
 
 
 def _rows_of_lines(text: str, columns: int) -> list[str]:
-    """Returns the rows that ``text`` leaves in the scrollback. It is as for ``Screen.write_lines``."""
+    """Returns the terminal rows that ``text`` fills when it is printed on a screen ``columns`` wide.
+
+    ``text`` must consist of lines of printable text, each of which resets any style that it sets.
+    """
     screen = Screen(columns, 2)
     with screen.guarded():
         screen.write(f"\n{text}\r\n\n")
@@ -58,14 +68,17 @@ def _rows_of_lines(text: str, columns: int) -> list[str]:
 
 
 class Screen:
-    """Wraps avt's terminal. Methods that change it must be called within ``guarded``."""
+    """The screen and scrollback of an emulated terminal, built on the Rust library avt.
+
+    Methods that change the screen must be called inside ``with screen.guarded()``, which recovers from a panic in avt.
+    """
 
     def __init__(self, columns: int, rows: int) -> None:
         self.size = columns, rows
         self.alternate = False
         self.scrollback = Scrollback()
         self.cursor = (0, 0, True)
-        """Column, row and visibility after the last ``guarded`` block."""
+        """The cursor's column, row and visibility, as saved at the end of the last ``with guarded()`` block."""
         self.panics = 0
         self._styled = False
         self._vt = Vt(columns, rows, 0)
@@ -77,7 +90,11 @@ class Screen:
 
     @contextmanager
     def guarded(self) -> Iterator[None]:
-        """Records the screen after the block. If avt panics, ends the block and returns to the last such screen."""
+        """Protects a ``with`` block that changes the screen against panics in avt, the Rust emulation library.
+
+        After a successful block, the screen content is saved. After a panic, the exception is suppressed and the last
+        saved content is restored.
+        """
         with _without_stderr():
             try:
                 yield
@@ -116,7 +133,7 @@ class Screen:
         self._record()
 
     def row(self, y: int) -> str:
-        """Returns a row of the screen, as it was after the last ``guarded`` block."""
+        """Returns screen row ``y`` with its ANSI style codes, as saved by the last ``with guarded()`` block."""
         if y not in self._rows:
             self._rows[y] = self._row_of(self._lines[y])
         return self._rows[y]
@@ -135,12 +152,15 @@ class Screen:
         self.scrollback.extend(rows)
 
     def position(self) -> tuple[int, int]:
-        """Returns the cursor's column and row at this point of the stream."""
+        """Returns the cursor's current column and row. Unlike ``cursor``, this is up to date during a write."""
         cursor = self._vt.cursor
         return min(cursor.col, self.size[0] - 1), cursor.row
 
     def write(self, text: str, *, keep: bool = True) -> int:
-        """Passes text and whole sequences to avt. Returns how many rows scrolled off; ``keep`` saves them."""
+        """Writes text and complete escape sequences to the emulated screen. Returns how many rows scrolled off the top.
+
+        With ``keep``, those rows are added to the scrollback.
+        """
         scrolled = self._feed(text)
         if scrolled and keep:
             self._keep(scrolled)
@@ -160,9 +180,10 @@ class Screen:
         return scrolled
 
     def _clean_new_row(self, *, wrapped: bool) -> None:
-        """avt fills a row that scrolls in with the whole pen, so an underline would run on to the edge.
+        """Resets the style of the blank cells in a row that has just scrolled in at the bottom.
 
-        As in tmux, the row keeps the background after a line feed, and nothing after a wrap.
+        The emulation library (avt) gives them the current text style, so an underline would extend to the right edge.
+        As in tmux, they keep only the background colour after a line feed, and no style after a line wrap.
         """
         cursor, columns = self._vt.cursor, self.size[0]
         line = self._vt[cursor.row]
@@ -172,7 +193,10 @@ class Screen:
             self._vt.feed_str(f"\x1b[0{erase}{pen}")
 
     def combine(self, mark: str) -> None:
-        """Adds a zero-width character to the cell before the cursor, or drops it unless it is a visible mark."""
+        """Attaches a combining mark, such as an accent, to the character before the cursor.
+
+        Zero-width characters that are not visible marks are dropped.
+        """
         cursor = self._vt.cursor
         if not cursor.col or printable(mark) != mark:
             return
@@ -193,15 +217,18 @@ class Screen:
         self.write(f"\x1b[{x + 1}G{cluster}")
 
     def scrolls_plainly(self) -> bool:
-        """Returns whether plain lines would now scroll unchanged into the scrollback, as ``write_lines`` requires."""
+        """Returns whether the fast path ``write_lines`` can be used.
+
+        That needs the cursor on the last row of the primary screen, and the default text style, margins and modes.
+        """
         if self.alternate or self._vt.cursor.row != self.size[1] - 1:
             return False
         return _ORDINARY.search(self._vt.dump()[-48:]) is not None
 
     def write_lines(self, text: str) -> None:
-        """Writes lines of printable text, each of which resets any pen that it sets.
+        """Writes many lines of printable text quickly. Each line must reset any style that it sets.
 
-        Those that would only pass through the screen bypass avt.
+        Lines that would immediately scroll off the screen go straight into the scrollback, without being emulated.
         """
         columns, rows = self.size
         first, _, rest = text.partition("\r\n")
@@ -239,7 +266,9 @@ class Screen:
             self._bring_back()
 
     def _bring_back(self) -> None:
-        """Fills the rows that a resize has freed from the scrollback, so that a zoomed pane shows more output."""
+        """Moves rows from the scrollback back onto the screen after it has grown, so that an enlarged pane shows more
+        output.
+        """
         x, y = self.position()
         free = takewhile(lambda line: not line.text.strip(), reversed(self._vt.view()[y + 1 :]))
         painted: list[str] = []
@@ -247,14 +276,18 @@ class Screen:
             texts, wraps = cells(row)[0], row.endswith(WRAPS)
             has_marks = any(len(text) > 1 for text in texts)
             if has_marks or len(texts) > self.size[0] or (wraps and (not painted or len(texts) < self.size[0])):
-                break  # it cannot be reproduced
+                break  # this row cannot be redrawn exactly
             painted.append(row.removesuffix(WRAPS) + ("\x1b[m \r" if wraps else "\x1b[m\r\n"))
         if painted:
             self.scrollback.drop_newest(len(painted))
             self.write(f"\x1b[{len(painted)}T\x1b[H{''.join(reversed(painted))}\x1b[{y + len(painted) + 1};{x + 1}H")
 
     def dump(self) -> str:
-        """Returns avt's dump of its state, rewritten in sequences that every terminal knows and with safe text."""
+        """Returns escape sequences that reproduce this screen on a real terminal.
+
+        It starts from the emulation library's own dump, and replaces unprintable characters and sequences that not
+        every terminal supports.
+        """
         dump = _REPEAT.sub(lambda match: match[1] * (int(match[2]) + 1), self._vt.dump()).replace("\x9b", "\x1b[")
         parts = _DUMPED.split(dump)
         out, default_pen = [_BLANK], True

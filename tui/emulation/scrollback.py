@@ -1,4 +1,4 @@
-"""The rows that have scrolled off the screen."""
+"""Stores the rows that have scrolled off the top of an emulated terminal."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ def _size(rows: list[str]) -> int:
 
 
 class _LazyRows(NamedTuple):
-    """Rows that are made when they are first read, and the bytes that they take until then."""
+    """Placeholder for the scrollback rows ``start`` to ``stop - 1``, which ``make`` builds when they are first read.
+
+    ``size`` is the memory in bytes that their source text takes until then.
+    """
 
     start: int
     stop: int
@@ -27,22 +30,28 @@ class _LazyRows(NamedTuple):
 
 
 class Scrollback:
-    """Keeps the newest rows, within ``MAX_ROWS`` and ``MAX_BYTES``. A row keeps its number when older ones go."""
+    """Stores the rows that have scrolled off a terminal's screen, up to ``MAX_ROWS`` rows and ``MAX_BYTES`` bytes.
+
+    Rows are numbered from the start of the session, so a row's number does not change when older rows are dropped.
+    """
 
     def __init__(self) -> None:
         self._rows: list[str] = []
         self.first = 0
-        """Number of the oldest row."""
+        """The row number of the oldest row that is still stored."""
         self._bytes = 0
         self._pending: list[_LazyRows] = []
 
     @property
     def stop(self) -> int:
-        """Number of the row after the newest."""
+        """The row number that the next added row will get."""
         return self.first + len(self._rows)
 
     def read(self, start: int, stop: int) -> list[str]:
-        """Returns those of the numbered rows that exist. It drops none, even if they take more bytes once made."""
+        """Returns the stored rows numbered ``start`` to ``stop - 1``, first building any that were added lazily.
+
+        Reading never evicts rows, even if building them takes the scrollback over its memory limit.
+        """
         for block in [block for block in self._pending if block.start < stop and start < block.stop]:
             self._pending.remove(block)
             count, end = block.stop - max(block.start, self.first), block.stop - self.first
@@ -52,7 +61,11 @@ class Scrollback:
         return self._rows[max(start - self.first, 0) : max(stop - self.first, 0)]
 
     def extend_lazily(self, count: int, size: int, make: Callable[[], list[str]]) -> None:
-        """Adds ``count`` rows without making them. In a flood, most are dropped before anything reads them."""
+        """Adds ``count`` rows that are only built, by calling ``make``, when they are first read.
+
+        When a program prints very fast, most rows are dropped unread, so this saves work. ``size`` is the memory in
+        bytes that ``make`` holds.
+        """
         self._pending.append(_LazyRows(self.stop, self.stop + count, size, make))
         self._bytes += size
         self.extend([""] * count)

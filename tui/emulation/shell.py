@@ -1,4 +1,4 @@
-"""A shell or command that keeps running while the user looks at something else."""
+"""An interactive shell or command that keeps running in the background, with its output kept in a terminal emulator."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
 #: Seconds to wait for the exit code, since the engine may be unreachable.
 EXIT_CODE_TIMEOUT = 3.0
-#: Seconds of emulation after which other tasks run, and the iterations of the event loop that they then get. A key
-#: press needs several to reach the screen.
+#: After ``_BURST`` seconds of emulation, the event loop runs ``_TURNS`` iterations for other tasks. A key press needs
+#: several iterations to reach the screen.
 _BURST, _TURNS = 0.002, 12
 #: Bytes of unsent input above which replies to terminal queries are dropped, since the program is not reading them.
 _REPLY_LIMIT = 65536
@@ -36,7 +36,10 @@ _ids = itertools.count(1)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShellTarget:
-    """Where a shell runs. The names are kept, because the objects may be gone before the shell's pane is."""
+    """The container or node in which a shell runs.
+
+    Names are stored along with the IDs, because the shell's pane may stay open after the container has been removed.
+    """
 
     key: Key
     request: ExecRequest
@@ -52,12 +55,12 @@ class ShellTarget:
 
     @property
     def where(self) -> str:
-        """For example, ``in web.1 on worker1``, or ``on worker1``."""
+        """The shell's location with a preposition, for messages: ``in web.1 on worker1``, or ``on worker1``."""
         return f"{'on' if self.key.kind is Kind.NODE and self.request.tools is None else 'in'} {self.title}"
 
     @property
     def title(self) -> str:
-        """For example, ``web.1 on worker1``."""
+        """The shell's location as a title, such as ``web.1 on worker1``."""
         place = self.name if self.key.kind is Kind.NODE or not self.node else f"{self.name} on {self.node}"
         return place if self.request.tools is None else f"the network of {place}"
 
@@ -83,10 +86,11 @@ class ShellEnd:
 
 
 class Shell:
-    """Reads an exec session's output into an emulator, and sends it input, in tasks of its own.
+    """A running shell or command. Background tasks feed its output to a terminal emulator, and send it the user's
+    input.
 
-    While it is ``mirrored``, it also serves as the ``TerminalStream`` of a handover. ``emulator`` is ``None`` if the
-    library is not installed, and ``no_emulator`` then says so.
+    Inside ``with shell.mirrored()``, it can also be attached directly to the user's terminal, as a ``TerminalStream``.
+    If the emulation library is not installed, ``emulator`` is ``None`` and ``no_emulator`` holds the error message.
     """
 
     def __init__(self, target: ShellTarget, one_off: OneOff | None = None) -> None:
@@ -104,12 +108,14 @@ class Shell:
         self.on_change: Callable[[], None] = lambda: None
         """Called after output has been fed to the emulator, and when the command ends."""
         self.one_off = one_off
-        """The task that was created for this shell, and is removed with it."""
+        """The temporary copy of a service that was created to run this shell, if any. Closing the shell removes it."""
         self._closing: asyncio.Future[None] | None = None
         self._active = time.monotonic()
         self._session: ExecSession | None = None
         self._lost: list[ExecSession] = []
-        """Sessions that lost their connection. Closing them ends their commands, so that waits for ``close``."""
+        """Exec sessions that lost their connection. Closing one ends its command, so they stay open until ``close`` is
+        called.
+        """
         self._tasks: list[asyncio.Task[None]] = []
         self._closing_sessions: list[asyncio.Task[None]] = []
         self._input = bytearray()
@@ -117,7 +123,7 @@ class Shell:
         self._has_input, self._sent, self._resized = asyncio.Event(), asyncio.Event(), asyncio.Event()
         self._mirror: asyncio.Queue[bytes] | None = None
         self._busy = 0.0
-        """Seconds of emulation since other tasks last got their turns."""
+        """Seconds spent in the emulator since this shell last paused to let other asyncio tasks run."""
 
     @property
     def idle(self) -> float:
@@ -126,7 +132,11 @@ class Shell:
 
     @property
     def is_in_use(self) -> bool:
-        """Whether closing it may end a command, or removes a copy of a service. The user is then asked first."""
+        """Whether closing this shell needs a confirmation.
+
+        It does if the command may still be running, or if closing also removes the temporary copy of a service that it
+        ran in.
+        """
         return self.end is None or bool(self._lost) or self.one_off is not None
 
     @property
@@ -135,12 +145,17 @@ class Shell:
 
     @property
     def reset(self) -> str:
-        """The escape sequences that return a terminal from this shell's modes to the default ones."""
+        """The escape sequences that undo any terminal modes that this shell's programs have set, such as mouse
+        reporting.
+        """
         alternate = self.emulator is not None and self.emulator.modes.alternate_screen
         return ("\x1b[?1049l" if alternate else "\x1b[?1047l") + _RESET
 
     def start(self, session: ExecSession, target: ShellTarget, command: str) -> None:
-        """Connects a session. If an earlier one has ended, the output continues below its output."""
+        """Starts exchanging input and output with the exec ``session``.
+
+        If this object ran an earlier session, the new output continues below the old output.
+        """
         if self.end is not None and self.emulator is not None:
             note = clean(f"{self.command} {self.end}; new shell {target.where}")
             gap = "\r\n" if self.emulator.cursor[0] or self.emulator.modes.alternate_screen else ""
@@ -171,7 +186,9 @@ class Shell:
             self._resized.set()
 
     async def close(self) -> None:
-        """Ends the command if it is still running, and removes ``one_off``. Raises ``BackendError``."""
+        """Ends the command if it is still running, and removes any temporary service created for it. Raises
+        ``BackendError``.
+        """
         if self._closing is None:
             self._closing = asyncio.ensure_future(self._close())
         await asyncio.shield(self._closing)
@@ -191,11 +208,15 @@ class Shell:
         if session is not None:
             self._closing_sessions.append(asyncio.create_task(session.close(), name="close the shell"))
 
-    # The handover
+    # Running directly in the user's terminal
 
     @contextlib.contextmanager
     def mirrored(self) -> Iterator[None]:
-        """Makes the output available to ``read``. Meanwhile, the real terminal answers the program's queries."""
+        """Also passes the shell's output to ``read`` during the ``with`` block, so that it can go to the user's
+        terminal.
+
+        Meanwhile the emulator does not reply to the program's terminal queries, because the user's terminal does.
+        """
         self._mirror = mirror = asyncio.Queue[bytes](maxsize=1)
         try:
             yield
@@ -271,12 +292,15 @@ class Shell:
             while self._input:
                 data = bytes(self._input[:_REPLY_LIMIT])
                 del self._input[:_REPLY_LIMIT]
-                with contextlib.suppress(BackendError):  # ``_receive`` finds out why
+                with contextlib.suppress(BackendError):  # ``_receive`` reports the lost connection
                     await session.write(data)
             self._sent.set()
 
     async def _send_sizes(self, session: ExecSession) -> None:
-        """Sends one size at a time, because concurrent requests could arrive out of order."""
+        """Sends each change of terminal size to the exec session.
+
+        Only one resize request is sent at a time, because concurrent requests could arrive out of order.
+        """
         while await self._resized.wait():
             self._resized.clear()
             await session.resize(*self._size)

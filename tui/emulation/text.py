@@ -21,7 +21,10 @@ def _texts(rows: list[str]) -> list[str]:
 
 
 def text_between(emulator: Emulator, start: Point, stop: Point) -> str:
-    """Returns the text from the cell at ``start`` to the one before ``stop``, without trailing blanks."""
+    """Returns the terminal's text from ``start`` up to but excluding ``stop``, without trailing blanks.
+
+    Both are (row, column) positions.
+    """
     start = max(start, (emulator.first, 0))
     rows = emulator.rows(start[0], stop[0] + 1)
     texts = _texts(rows)
@@ -36,7 +39,11 @@ def text_between(emulator: Emulator, start: Point, stop: Point) -> str:
 
 
 def find(emulator: Emulator, needle: str) -> list[tuple[Point, Point]]:
-    """Returns the start and end of the newest matches, oldest first. Case matters only if ``needle`` has a capital."""
+    """Searches a terminal's screen and scrollback. Returns the start and end position of each match, oldest first.
+
+    Only the newest ``_MAX_MATCHES`` are returned. The search is case-sensitive only if ``needle`` contains a capital
+    letter.
+    """
     if not needle:
         return []
     first = emulator.first

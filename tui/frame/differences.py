@@ -1,4 +1,4 @@
-"""Renders the differences between a replayed time and the present."""
+"""Renders the differences between a cluster's recorded state at an earlier time and its current state."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ def count_changes(comparison: StateComparison) -> str:
 def difference_lines(comparison: StateComparison, width: int, *, is_file: bool) -> list[Line]:
     lines: list[Line] = []
     if not comparison.differences:
-        lines += [(("No differences in what is known." if comparison.unknown else "No differences.", "bold"),), BLANK]
+        text = "No differences found, but some data is missing." if comparison.unknown else "No differences."
+        lines += [((text, "bold"),), BLANK]
     for kind in KINDS:
         rows = [row for row in comparison.differences if row.key.kind is kind]
         unknown = [part for part in comparison.unknown if part.kind is kind]

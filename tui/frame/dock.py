@@ -1,4 +1,4 @@
-"""The dock's layout and tab strip, as pure functions."""
+"""Pure functions that lay out the dock, the tabbed panel of shells and logs, and render its row of tabs."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ _NAME_LIMITS = (
     (0, 6),
     (0, 0),
 )
-#: A name that is cut to fewer cells loses the symbol of a running shell.
+#: If a tab's name is shortened to fewer cells than this, the "running" symbol in front of it is left out.
 _SYMBOL_LIMIT = 8
 
 
 class News(IntEnum):
-    """What has happened in a hidden tab, least important first."""
+    """The activity in a hidden shell or log tab since the user last saw it. Higher values are more important."""
 
     NONE = 0
     OUTPUT = 1
@@ -52,32 +52,39 @@ _MARKS: dict[News, Span] = {
 
 
 class DockShape(Struct, frozen=True, kw_only=True):
-    """How the user has arranged the dock."""
+    """The size and position that the user has chosen for the dock, the panel that holds shells and logs."""
 
     share: float = 0.55
-    """The dock's part of the height, or of the width if it is beside the page."""
+    """The fraction of the height that the panel takes, or of the width if it is ``beside`` the main page."""
     beside: bool = False
     split: bool = True
     """Whether to show two panes if there is room."""
     zoomed: bool = False
     collapsed: bool = False
-    """Whether only the tab strip is shown."""
+    """Whether the panes are hidden, so that only their row of tabs is shown."""
 
 
 class DockAreas(Struct, frozen=True):
-    """The places of the page and of the dock's parts. ``None`` hides a part."""
+    """The screen areas of the main page and of the shell and log panel (dock). An area is ``None`` if it is hidden.
+
+    ``strip`` is the panel's row of tabs.
+    """
 
     page: Area | None
     strip: Area | None = None
     panes: tuple[Area, ...] = ()
     edge: Area | None = None
-    """The line between the page and a dock beside it."""
+    """The vertical line between the main page and the shell and log panes, if they are side by side."""
     divider: Area | None = None
     """The line between two panes that are side by side."""
 
 
 def dock_areas(width: int, height: int, shape: DockShape, tabs: int) -> DockAreas:
-    """Divides the space between the tab bar and the footer. A screen too low for both shows the dock zoomed."""
+    """Divides ``width`` x ``height`` cells between the main page and the panel of shells and logs, which has ``tabs``
+    tabs.
+
+    If there are too few rows for both, the panel gets all the space, unless it is collapsed.
+    """
     if not tabs or height < 2:
         return DockAreas(Area(0, 0, width, height))
     if shape.collapsed:
@@ -112,7 +119,10 @@ class TabLabel(Struct, frozen=True):
 
 
 def strip_items(tabs: Sequence[TabLabel], width: int, *, focused: bool) -> list[BarItem]:
-    """Renders the tabs, which shrink until they fit. If even their numbers do not, the first ones are left out."""
+    """Renders the row of shell and log tabs, shortening their names until they fit in ``width``.
+
+    If even the tab numbers alone do not fit, the first tabs are left out so that the current tab stays visible.
+    """
     rows: list[Line] = []
     for limits in _NAME_LIMITS:
         rows = [_tab(number, tab, limits[tab.current], focused) for number, tab in enumerate(tabs, 1)]

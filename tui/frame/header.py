@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 #: Minimum width at which the header uses words instead of only symbols and numbers.
 WIDE_HEADER = 140
-#: Lowest drop order of the counts that report a problem.
+#: Lowest ``BarItem.drop_order`` of the counts that report a problem. Items with a lower order are hidden before them.
 _PROBLEM = 5
 #: Maximum cells for a cluster's name while several are open.
 _MAX_NAME = 24
@@ -46,11 +46,11 @@ class Banner(Struct, frozen=True):
 
 
 class ClusterTab(Struct, frozen=True):
-    """An open cluster, as the header lists it while there are several."""
+    """The header's entry for one open cluster. These entries are shown only while several clusters are open."""
 
     name: str
     state: str
-    """The result of ``worst_state``."""
+    """The cluster's overall health as a colour name: ``err``, ``warn``, ``chg`` (connecting) or ``ok``."""
     current: bool = False
     pending: bool = False
     """Whether a confirmation or login prompt is waiting for the user."""
@@ -112,7 +112,11 @@ def header(
 
 
 def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> Header:
-    """Starts with the replayed time in reverse video, so that no terminal can make it look like a live cluster."""
+    """Builds the header line shown while a recording is being replayed.
+
+    It starts with a highlighted ``REPLAY`` badge and the recorded time, so that the screen is not mistaken for a live
+    cluster.
+    """
     badge = line((f" << REPLAY  {date_time(ctx.now)} ", "onaccent on_chg bold"), " ")
     name = cut_text(session.context.removesuffix(" (replay)"), _MAX_NAME if wide else 12, "m")
     left = [BarItem(badge), *map(BarItem, chips(session, short=not wide))]
@@ -125,7 +129,7 @@ def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts
 
 
 def worst_state(snapshot: Snapshot, now: float) -> str:
-    """Returns a cluster's worst state as a colour name: ``err``, ``warn``, ``chg`` (connecting) or ``ok``."""
+    """Returns a cluster's overall health as a colour name: ``err``, ``warn``, ``chg`` (connecting) or ``ok``."""
     state = state_of(snapshot)
     if state is not LinkState.LIVE:
         return "chg" if state is LinkState.CONNECTING else "err"
@@ -136,9 +140,9 @@ def worst_state(snapshot: Snapshot, now: float) -> str:
 
 
 def _cluster_tabs(clusters: Sequence[ClusterTab], width: int) -> list[BarItem]:
-    """Returns an item for each open cluster, in about half of ``width``.
+    """Returns a header item for each open cluster. Together they take about half of ``width``.
 
-    The names of the clusters in the background are shortened to fit, down to just their state symbols.
+    The names of the clusters that are not on screen are shortened to fit, down to just their health symbols.
     """
 
     def item(tab: ClusterTab, cells: int) -> BarItem:
@@ -160,7 +164,7 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
     """Returns the header bar's notices, such as ``join pending``, ``1 pending login`` and ``ssh 5 of 7``.
 
     They show hosts that are still joining the swarm, prompts that the user has not answered, and how many nodes are
-    connected over SSH or the relay service.
+    connected over SSH or through dnet-tui's relay service.
     """
     out: list[BarItem] = []
     if ctx.joining:
@@ -190,9 +194,7 @@ def _key_hint(key: str) -> Line:
 
 
 def chips(session: Session | Banner, *, short: bool) -> list[Line]:
-    """Returns the badges that apply (DEMO, PRODUCTION or STAGING, INVALID CONFIG, READ-ONLY), each followed by a
-    space.
-    """
+    """Returns the header's badges, such as ``DEMO``, ``PRODUCTION`` or ``READ-ONLY``, each followed by a space."""
     out: list[Line] = []
     if session.demo:
         out.append(line((" DEMO ", "onaccent on_accent bold"), " "))
@@ -254,7 +256,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     gap = "   " if wide else "  "
     out = [BarItem(row, drop_order=0 if snapshot.failover else 4) for row in [_local_node(ctx, wide)] if row]
     if session.replay is not None and not wide:
-        out = []  # the time needs the room
+        out = []  # make room for the replayed time
     elif session.demo:
         note = "simulated swarm; nothing here is real" if wide else "simulated swarm"
         out.append(BarItem(line((note, "muted"), gap), drop_order=1))
@@ -283,12 +285,15 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
 
 
 def _node_count(ctx: RenderContext, counts: Counts, wide: bool, gap: str) -> list[BarItem]:
-    """Returns ``nodes 8``, or ``nodes 8, 2 without SSH (A)``. The second part is dropped first when space is short."""
+    """Returns the header's node count, such as ``nodes 8`` or ``nodes 8, 2 without SSH (A)``.
+
+    ``A`` is the key that offers other ways to connect. The SSH part is hidden first when space is short.
+    """
     count, blocked = _count("nodes", len(ctx.snapshot.nodes), counts.nodes, wide), len(blocked_nodes(ctx))
     if not blocked:
         return [BarItem(line(count, gap), "nodes", _PROBLEM if counts.nodes else 2)]
     key = ctx.hint("A")
-    hint = () if ctx.pending_confirmations or logins_waiting(ctx) else _key_hint(key)  # the key opens those first
+    hint = () if ctx.pending_confirmations or logins_waiting(ctx) else _key_hint(key)  # the key opens prompts first
     without_ssh = line((", ", "muted"), (f"{blocked:,} {'without' if wide else 'no'} SSH", "warn bold"), hint)
     return [
         BarItem(count, "nodes", _PROBLEM),

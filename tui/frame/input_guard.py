@@ -39,7 +39,7 @@ class KeyOrigin:
     number: int
     """Sequence number of the key press."""
     location: Location
-    """Location at which the key was pressed."""
+    """The page that was shown when the key was pressed."""
 
 
 #: The key press behind the current task. As a context variable, it is inherited by every task that this one starts.

@@ -130,9 +130,9 @@ def overview_areas(
 ) -> dict[str, Area]:
     """Lays out the panes of the Overview page: problems, swarm summary, past incidents and events.
 
-    ``findings`` is the preferred height of the problems pane, ``summary`` that of the summary pane, and ``recap`` that
-    of the past incidents. Those arrive late, so they take their rows from the events and the end of the summary:
-    nothing above them moves.
+    ``findings``, ``summary`` and ``recap`` are the preferred heights of the problems, the summary and the past
+    incidents. The incidents load later than the rest. They take their rows from the events pane and from the end of the
+    summary, so that nothing above them moves when they appear.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}

@@ -36,8 +36,9 @@ class Session:
     context: str
     """Name shown in the header."""
     name: str = ""
-    """The Docker context name or engine address under which changes are recorded in the journal; if empty, ``context``
-    is used.
+    """The Docker context name or engine address that identifies this cluster in the log of changes (journal).
+
+    If it is empty, ``context`` is used.
     """
     endpoint: str = ""
     """Engine address for display."""
@@ -48,7 +49,7 @@ class Session:
     readonly: bool | str = False
     """Truthy if all changes are refused. A string is the configuration error that forced read-only mode."""
     journal: Path | None = None
-    """Path of the journal file; ``None`` keeps the journal in memory."""
+    """Path of the journal, the log of the changes that dnet-tui has made; ``None`` keeps the journal in memory."""
     clock: Callable[[], float] = time.time
     """Returns seconds since the epoch; frozen in tests and screenshots."""
     question_queue: QuestionQueue | None = None
@@ -62,12 +63,15 @@ class Session:
     on_shown: Callable[[], object] | None = None
     """Called once the first list is on screen, when expensive loading can start."""
     open_recording: Callable[[], RecordedHistory | None] = lambda: None
-    """Opens the cluster's recording, if there is one. It blocks, and may raise ``BackendError``; close the result."""
+    """Opens the cluster's recorded history, or returns ``None`` if there is none.
+
+    It does blocking I/O and may raise ``BackendError``. The caller must close the result.
+    """
 
     record: RecordSettings | None = None
-    """Set if the cluster is to be recorded while it is open."""
+    """The settings for recording the cluster's history while it is open; ``None`` if it is not to be recorded."""
     replay: ReplayCluster | None = None
-    """The same object as ``cluster`` if the session shows a recording."""
+    """If the session replays a recording, the same object as ``cluster``. ``None`` for a live cluster."""
 
     @property
     def id(self) -> str:
@@ -75,7 +79,10 @@ class Session:
         return self.name or self.context
 
     def named_apart_from(self, others: Sequence[Session]) -> Session:
-        """Returns this session, with a longer name for the header if one of the ``others`` already has its name."""
+        """Returns this session with a display name that none of the ``others`` has.
+
+        If its name is taken, the engine address or context name is appended in parentheses.
+        """
         if all(other.context != self.context for other in others):
             return self
         detail = self.endpoint if self.id == self.context else self.id
@@ -106,7 +113,7 @@ class SessionFactory(Protocol):
 
     @property
     def dock(self) -> bool:
-        """Whether shells and logs open in the dock."""
+        """Whether shells and logs open in a panel next to the list (the dock), instead of filling the screen."""
 
     @property
     def columns(self) -> Mapping[str, Sequence[str]]:

@@ -119,7 +119,9 @@ def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
 
 
 def not_recorded(ctx: RenderContext, kinds: Set[Kind]) -> tuple[Line, ...]:
-    """Returns the message for a list in a replay whose ``kinds`` of object the recording lacks."""
+    """Returns the ``Not recorded at this time: …`` message, which names the object types in ``kinds`` that a replay
+    lacks.
+    """
     missing = listing([f"{kind.value}s" for kind in Kind if kind in kinds and kind not in ctx.snapshot.listed])
     return (BLANK, line("  ", bullet("unknown"), (f"Not recorded at this time: {missing}.", "strong bold")))
 
@@ -294,5 +296,7 @@ def no_engine(endpoint: str, problem: str) -> str:
 
 
 def is_loading(snapshot: Snapshot, kinds: Set[Kind]) -> bool:
-    """Returns whether the first connection attempt, or the first listing of one of the ``kinds``, is still running."""
+    """Returns whether dnet-tui is still connecting, or has not yet loaded all the object types in ``kinds`` for the
+    first time.
+    """
     return snapshot.link.state is LinkState.CONNECTING or (snapshot.is_manager and not kinds <= snapshot.listed.keys())

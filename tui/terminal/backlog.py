@@ -1,6 +1,6 @@
 """Measures how much of this program's output is still in transit to the user over SSH.
 
-Writes do not reveal a slow link: sshd buffers 2 MB before a write blocks, which can be minutes of output. Instead, this
+A slow connection does not make writes block: sshd buffers 2 MB, which can be minutes of output. Instead, this module
 reads the TCP connection's unacknowledged bytes, which Linux lets any user do (``sock_diag(7)``).
 
 Querying the terminal is not an option. Its reply could arrive after the program has exited, or end up as input to a

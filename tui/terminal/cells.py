@@ -20,7 +20,7 @@ _SIMPLE = re.compile(
 _CACHE_SIZE = 256
 #: Up to this many unchanged cells between two changes are resent, since a cursor move is no shorter.
 GAP = 4
-#: Character and mark of a cell with unknown content. Never sent.
+#: The character and style ID of a cell whose content is unknown. It is never sent to the terminal.
 UNKNOWN = "\0"
 _KNOWN = re.compile(f"[^{UNKNOWN}]+")
 

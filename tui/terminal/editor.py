@@ -34,7 +34,7 @@ _AT_LINE: Mapping[str, tuple[str, ...]] = {
     **dict.fromkeys(("code", "code-insiders", "codium", "cursor"), ("--goto", "{path}:{line}")),
     **dict.fromkeys(("subl", "sublime_text", "hx", "helix", "zed"), ("{path}:{line}",)),
 }
-#: Seconds an editor gets to exit when the program terminates first.
+#: Seconds to wait for the editor to exit after SIGTERM, if dnet-tui exits while the editor is open.
 _TIMEOUT = 2.0
 
 
@@ -70,7 +70,10 @@ def _real_name(executable: str) -> str:
 
 
 def file_arguments(executable: str, path: Path, line: int = 0) -> tuple[str, ...]:
-    """Returns the arguments with which an editor opens ``path``, at ``line`` if its syntax for that is known."""
+    """Returns the editor's arguments for opening ``path``, such as ``("+12", "/srv/stack.yml")`` for Vim.
+
+    ``line`` is ignored if the editor's syntax for jumping to a line is unknown.
+    """
     known = _AT_LINE.get(_real_name(executable)) or _AT_LINE.get(Path(executable).name)
     name = str(path.absolute())  # a relative name may look like an option
     return tuple(word.format(path=name, line=line) for word in known) if known and line > 0 else (name,)

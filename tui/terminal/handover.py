@@ -1,4 +1,4 @@
-"""Connects the real terminal to an exec session: raw bytes both ways, window size updates and a detach key.
+"""Connects the user's terminal to an exec session: raw bytes both ways, window size updates and a detach key.
 
 The event loop keeps running, so Docker event streams and keepalives continue. Input is read on the loop. Output is
 written by a separate thread, since a slow or stopped (``^S``) terminal blocks writes.
@@ -31,7 +31,7 @@ _INPUT_LIMIT = _OUTPUT_LIMIT = 65536
 
 
 class TerminalStream(Protocol):
-    """The part of ``ExecSession`` that a handover uses."""
+    """The ``ExecSession`` methods that are needed to attach the user's terminal directly to a remote shell."""
 
     async def read(self) -> bytes: ...
 

@@ -22,7 +22,7 @@ class Keyboard:
         self._descriptor = descriptor
         self._decode = codecs.getincrementaldecoder("utf-8")("surrogateescape").decode
         self.buffered: deque[str] = deque()
-        """Chunks that arrived before anything could handle them."""
+        """Chunks of input that were read during startup, before the app could handle them."""
 
     def buffer_pending(self) -> None:
         """Reads any available terminal input and appends it to ``buffered``, to be handled once the app runs."""

@@ -16,7 +16,7 @@ from tui.terminal.pen import Pen
 _MOVE = re.compile(r"\x1b\[(\d+);(\d+)H")
 #: Maximum number of distinct styles; a screen needs a few dozen.
 _MAX_STYLES = 4096
-#: The writes to a row in order, as (first column from 1, text).
+#: The writes to one screen row in order, as (start column, text). Columns count from 1.
 Pieces = list[tuple[int, str]]
 
 

@@ -8,7 +8,8 @@ from enum import Enum, auto
 
 from tui.terminal.escapes import PASTE_BEGIN, PASTE_END, PASTE_TIMEOUT
 
-#: Seconds to wait for the rest of a sequence: if its start is also a key (escape, alt+[, alt+O), and if it is not.
+#: Seconds to wait for the rest of an escape sequence. ``KEY_DELAY`` applies while the bytes so far could also be a
+#: complete key (escape, alt+[, alt+O).
 KEY_DELAY, SEQUENCE_DELAY = 0.01, 0.5
 _REPORTS = (
     r"<\d+;-?\d+;-?\d+[Mm]|\d+;\d+;\d+M|M[^\x00-\x1f]{3}",  # mouse: SGR, urxvt, X10
@@ -26,11 +27,13 @@ class InputKind(Enum):
     KEYS = auto()
     PASTE = auto()
     SEQUENCE = auto()
-    """A report from the terminal, or a key in the kitty protocol."""
+    """An escape sequence that the app must parse: a mouse, focus or resize event, a reply to a query, or a key in the
+    kitty keyboard protocol.
+    """
 
 
 class RawInput:
-    """Splits terminal input, holding back sequences and pastes until they are complete."""
+    """Splits terminal input into keys, pastes and escape sequences. Buffers incomplete pastes and sequences."""
 
     def __init__(self) -> None:
         self._unread = ""
@@ -43,7 +46,7 @@ class RawInput:
 
     @property
     def deadline(self) -> float | None:
-        """The time at which to call ``flush`` unless more input arrives; ``None`` if nothing is held back."""
+        """The time at which to call ``flush`` unless more input arrives; ``None`` if nothing is buffered."""
         if self.pasting:
             return self._last_input + PASTE_TIMEOUT
         if self._unread:
@@ -55,7 +58,10 @@ class RawInput:
         self._last_input = now
 
     def next(self, prefix: str) -> tuple[InputKind, str] | None:
-        """Removes and returns the next complete piece of input. Outside pastes, ``prefix`` is a piece of its own."""
+        """Removes and returns the next run of keys, paste or escape sequence; ``None`` if none is complete yet.
+
+        ``prefix`` is the control character that leaves a shell's pane. Outside pastes, it is always returned by itself.
+        """
         if self._paste is not None:
             text, end, self._unread = self._unread.partition(PASTE_END)
             if not end:
@@ -81,7 +87,7 @@ class RawInput:
         return text
 
     def flush(self) -> Iterator[tuple[InputKind, str]]:
-        """Gives up waiting for the end of a sequence or paste, and yields what there is of it."""
+        """Stops waiting for the end of an escape sequence or paste, and yields the part that has arrived."""
         if self._paste is not None:
             self._paste.append(self.take())
             yield self._end_paste()

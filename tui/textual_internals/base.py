@@ -45,7 +45,9 @@ class TerminalApp(App[object], inherit_bindings=False):
 
     @property
     def behind(self) -> bool:
-        """Whether the terminal has yet to receive earlier frames."""
+        """Whether the user's screen is out of date, because earlier output is still in transit over a slow SSH
+        connection.
+        """
         return isinstance(self._driver, FrameDriver) and self._driver.behind
 
     @property
@@ -63,10 +65,12 @@ class TerminalApp(App[object], inherit_bindings=False):
             self._driver.send_message(event)
 
     def capture_keys(self, prefix: str | None) -> None:
-        """Delivers keys as ``RawKeys`` until the control character ``prefix`` is typed; ``None`` switches that off.
+        """Turns off key parsing, so that input can be passed to a shell unchanged, as ``RawKeys`` events.
 
-        The prefix and the keys after it arrive as ordinary events, until this is called again. Calls have no effect
-        between the press of the prefix and the start of its handling, so call this after every key.
+        Parsing resumes when the user types the control character ``prefix``, or when this is called with ``None``. The
+        prefix and the keys after it arrive as ordinary events until this is called again.
+
+        A call has no effect while a typed prefix is still waiting in the event queue, so call this after every key.
         """
         if isinstance(self._driver, FrameDriver):
             self._driver.capture_keys(prefix)
@@ -83,7 +87,7 @@ class TerminalApp(App[object], inherit_bindings=False):
         await super().on_event(event)
 
     def handle_error(self, error: Exception) -> None:
-        """Called with an unhandled error, on which Textual would end the app."""
+        """Hook for an unhandled error, which would normally make Textual exit. Subclasses must implement it."""
         raise NotImplementedError
 
     def _handle_exception(self, error: Exception) -> None:
@@ -96,7 +100,7 @@ class TerminalApp(App[object], inherit_bindings=False):
 
 
 class SteadyScreen(Screen[None]):
-    """A screen that is drawn by a ``SteadyCompositor``."""
+    """A Textual screen that ignores updates of hidden widgets, which would otherwise leave stale content on screen."""
 
     def __init__(self) -> None:
         super().__init__()

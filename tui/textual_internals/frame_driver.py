@@ -29,8 +29,8 @@ _SYNC_START, _SYNC_END = "\x1b[?2026h", "\x1b[?2026l"
 _KEY_CHECK_DELAY = 0.005
 #: Maximum seconds for which a new page's frames are batched, and the interval for polling whether it is complete.
 _MAX_BATCH_TIME, _BATCH_POLL = 0.08, 0.002
-#: Seconds of output that may be in flight on a slow link. That is about one page, so the next key is not delayed if the
-#: link is faster than ``rate``.
+#: Seconds of output that may be in flight on a slow connection. That is about one page, so the next key is not delayed
+#: if the connection is faster than ``rate``.
 _MAX_IN_FLIGHT = 1.0
 #: Seconds between polls of a long backlog.
 _BACKLOG_POLL = 0.02
@@ -106,7 +106,7 @@ class FrameDriver(HandoverDriver):
 
     def _key_done(self) -> None:
         if self._next is not None and self._loop.time() >= self._free_at:
-            self._loop.call_later(_KEY_CHECK_DELAY, self._key_done)  # its page is still being batched
+            self._loop.call_later(_KEY_CHECK_DELAY, self._key_done)  # the page that the key opened is not drawn yet
         elif self._working.key_done():
             self.memory.forget_row(1)
             paint_row(self._app.screen, 0)

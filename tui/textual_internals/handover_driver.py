@@ -85,7 +85,7 @@ class HandoverDriver(LinuxDriver):
     """Whether a SIGTSTP is waiting for the event loop."""
     _finishing: asyncio.Task[None] | None = None
     _legacy_keys = False
-    """Whether the kitty keyboard protocol is to be off whenever the app has the terminal."""
+    """Whether the kitty keyboard protocol must stay off, because key presses are being passed to a shell unchanged."""
 
     def __init__(
         self, app: App[object], *, debug: bool = False, mouse: bool = True, size: tuple[int, int] | None = None
@@ -105,10 +105,11 @@ class HandoverDriver(LinuxDriver):
             super().write(data)
 
     def capture_keys(self, prefix: str | None) -> None:
-        """Switches raw mode on or off, and the kitty keyboard protocol off or on.
+        """Passes input on unparsed, for a shell, until the control character ``prefix`` is typed. ``None`` resumes
+        parsing.
 
-        That protocol leaves out what a key means in the user's layout: alt+< is reported as alt+shift+comma, and ^c on
-        a Cyrillic layout as ctrl with a Cyrillic letter.
+        The kitty keyboard protocol is turned off meanwhile, because it ignores the user's keyboard layout. For example,
+        it reports alt+< as alt+shift+comma, and ^c on a Cyrillic layout as ctrl with a Cyrillic letter.
         """
         self.capture.request(prefix)
         legacy = prefix is not None and not constants.DISABLE_KITTY_KEY
@@ -122,7 +123,10 @@ class HandoverDriver(LinuxDriver):
         self.attrs_before = attributes
 
     def _get_terminal_size(self) -> tuple[int, int]:
-        """Asks the terminal. Textual prefers ``COLUMNS`` and ``LINES``, which do not change on a resize."""
+        """Returns the size that the terminal itself reports.
+
+        Textual's version prefers the ``COLUMNS`` and ``LINES`` environment variables, which do not change on a resize.
+        """
         with contextlib.suppress(OSError):
             if all(size := os.get_terminal_size(1)):
                 return size.columns, size.lines
@@ -258,7 +262,7 @@ class HandoverDriver(LinuxDriver):
                 continue
             if not ended and timeout == wait:
                 self.input_paused()
-            # If an ESC only now becomes a key, the next pause counts from here.
+            # If this pause turned a buffered ESC into the escape key, start over with the shortest wait.
             wait = _ESCAPE_DELAY if decoder.tick(time.monotonic()) else min(2 * wait, _LONGEST_WAIT)
         decoder.flush()
 
@@ -275,7 +279,7 @@ class HandoverDriver(LinuxDriver):
         from backends.change.run.shutdown import finish_changes, unfinished_titles
 
         if self._finishing is not None:
-            return  # a hangup is reported by the kernel, the shell and the dead terminal
+            return  # one hangup can be reported three times: by the kernel, the shell and the closed terminal
         if not unfinished_titles():
             self._app.exit(return_code=code)
             return

@@ -14,8 +14,8 @@ from textual.widget import Widget
 class SteadyCompositor(Compositor):
     """Textual compositor that ignores updates of hidden widgets.
 
-    Such an update triggers a Textual bug that leaves stale content on screen. So does scrolling child widgets: avoid
-    it.
+    Such an update triggers a Textual bug that leaves stale content on screen. Scrolling a container of child widgets
+    triggers the same bug, and must be avoided.
     """
 
     def update_widgets(self, widgets: set[Widget]) -> None:
@@ -44,8 +44,9 @@ def paint_now(screen: Screen[Any]) -> None:
 
 
 def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
-    """Writes a widget's changed rows straight to the terminal. Returns ``False`` if it cannot, as when the widget is
-    covered.
+    """Writes a widget's changed rows straight to the terminal, bypassing Textual's compositor.
+
+    Returns ``False`` if that is not possible, for example because another widget covers it.
     """
     app = screen.app
     visible = screen._compositor.visible_widgets  # front to back

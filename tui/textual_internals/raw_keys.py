@@ -1,6 +1,7 @@
-"""Turns terminal input into events, either with Textual's parser or, while a shell has the focus, unchanged.
+"""Turns terminal input into Textual events.
 
-The parser loses information that a shell needs: it reports alt+b as ctrl+left, and garbles unknown sequences.
+Input normally goes through Textual's parser. While a shell has the focus, it is passed on unparsed ("raw mode"),
+because the parser loses information that a shell needs: it reports alt+b as ctrl+left, and garbles unknown sequences.
 """
 
 from __future__ import annotations
@@ -23,29 +24,37 @@ _log = logging.getLogger(__name__)
 
 
 class RawKeys(Key):
-    """One or more keys exactly as the terminal sent them. ``on_key`` handlers receive it."""
+    """An event with one or more keys exactly as the terminal sent them. ``on_key`` handlers receive it."""
 
     def __init__(self, text: str) -> None:
         super().__init__("raw", None)
         self.text = text
-        """The input. Bytes that are not UTF-8 are surrogate escapes."""
+        """The unparsed terminal input. Bytes that are not UTF-8 are represented as surrogate escapes."""
 
 
 RawKeys.handler_name = Key.handler_name  # Textual derives it from the class name
 
 
 class KeyCapture:
-    """Whether raw mode is on. The app switches it on and off, and the input thread switches it off at the prefix."""
+    """Thread-safe flag that says whether input is passed to a shell unparsed ("raw mode").
+
+    The app turns it on and off. The input thread also turns it off as soon as it reads the prefix key, which leaves the
+    shell, so that the keys after it are parsed.
+    """
 
     def __init__(self) -> None:
         self.on = False
         self.prefix = ""
         self._unseen: Key | None = None
-        """The latest press of the prefix, until the app starts to handle it."""
+        """The latest press of the prefix key (which leaves the shell), as long as the app has not started to handle it.
+        """
         self._lock = threading.Lock()
 
     def request(self, prefix: str | None) -> None:
-        """Switches raw mode on or off. It stays off while a press of the prefix is on its way to the app."""
+        """Turns unparsed input on until the key ``prefix`` is typed, or off if ``prefix`` is ``None``.
+
+        It stays off while an earlier press of the prefix key is still waiting in the app's event queue.
+        """
         with self._lock:
             self.prefix = prefix or self.prefix
             self.on = prefix is not None and self._unseen is None
@@ -54,19 +63,29 @@ class KeyCapture:
         return bool(self.prefix) and encode_key(event.key, event.character, Modes()) == self.prefix.encode()
 
     def interrupt(self, event: Key) -> None:
-        """Records a press of the prefix, before it is posted."""
+        """Turns unparsed input off, because the user pressed the key that leaves the shell. Call this before posting
+        ``event``.
+        """
         with self._lock:
             self.on, self._unseen = False, event
 
     def seen(self, event: Key) -> None:
-        """Records that the app starts to handle a key. A later key counts too, in case the prefix was dropped."""
+        """Records that the app has started to handle the key ``event``.
+
+        Once the app gets to the key that left the shell, unparsed input may be turned on again. Any later key also
+        counts, in case that key was dropped.
+        """
         with self._lock:
             if self._unseen is not None and (event is self._unseen or event.time > self._unseen.time):
                 self._unseen = None
 
 
 class InputDecoder:
-    """Posts terminal input as events. Changes of mode take effect between sequences and pastes, never inside one."""
+    """Converts terminal input to Textual events: parsed keys normally, or unparsed ``RawKeys`` while a shell has the
+    focus.
+
+    It never switches between the two in the middle of an escape sequence or a paste.
+    """
 
     def __init__(self, capture: KeyCapture, post: Callable[[Message], None]) -> None:
         self._capture, self._post = capture, post
@@ -74,7 +93,9 @@ class InputDecoder:
 
     @property
     def deadline(self) -> float | None:
-        """The time at which to call ``tick`` for input that raw mode holds back, if there is any."""
+        """The time at which ``tick`` must be called to flush an incomplete escape sequence or paste; ``None`` if there
+        is none.
+        """
         return self._raw.deadline
 
     def feed(self, text: str, now: float) -> None:
@@ -85,7 +106,7 @@ class InputDecoder:
                 self._parse(raw.take(), now)
                 return
             if self._escapes.pasting or self._parser._awaiting.timeout is not None:
-                # The parser must finish what it has begun. A paste can end only at a tilde.
+                # The parser is inside a sequence or paste, and must get its end. A paste's end marker ends in "~".
                 text = raw.take()
                 length = (text.find("~") + 1 or len(text)) if self._escapes.pasting else 1
                 self._parse(text[:length], now)
@@ -100,7 +121,7 @@ class InputDecoder:
             self._post_raw(*piece)
 
     def tick(self, now: float) -> bool:
-        """Handles a pause in the input. Returns whether that completed a key."""
+        """Handles a pause in terminal input. Returns whether buffered input became an event, as a lone ``ESC`` does."""
         if self.deadline is not None and now >= self.deadline:
             self.flush()
         pieces = self._escapes.tick(now)
@@ -109,7 +130,7 @@ class InputDecoder:
         return bool(pieces)
 
     def flush(self) -> None:
-        """Posts the input that raw mode holds back."""
+        """Posts any incomplete escape sequence or paste that was buffered while input was being passed to a shell."""
         for piece in self._raw.flush():
             self._post_raw(*piece)
 
@@ -122,7 +143,7 @@ class InputDecoder:
         else:
             with self._recovering():
                 for event in list(self._parser.feed(text)):
-                    # Several kitty keys send the prefix, such as ctrl+5 for ^]. The app knows it by one name.
+                    # In the kitty protocol, several keys mean the prefix, such as ctrl+5 for ^]. Normalise them.
                     is_prefix = isinstance(event, Key) and self._capture.is_prefix(event)
                     self._post_events(self._parser.feed(self._capture.prefix) if is_prefix else [event])
 
@@ -144,7 +165,7 @@ class InputDecoder:
 
     @contextlib.contextmanager
     def _recovering(self) -> Iterator[None]:
-        """Continues with a fresh parser if this one fails on a sequence."""
+        """Catches and logs an exception from Textual's input parser, and replaces the parser with a new one."""
         try:
             yield
         except Exception:
@@ -153,5 +174,5 @@ class InputDecoder:
 
 
 def _valid(text: str) -> str:
-    """Replaces the bytes that are not UTF-8."""
+    """Replaces invalid UTF-8 bytes, which ``text`` holds as surrogate escapes, with U+FFFD."""
     return text.encode(errors="surrogateescape").decode(errors="replace")

@@ -12,7 +12,7 @@ from tui.emulation.keys import encode_key, encode_paste, encode_raw
 from tui.emulation.modes import Modes
 from tui.textual_internals.raw_keys import RawKeys
 
-#: Sentinel key, posted after all keys that were typed before the handover.
+#: Sentinel key, posted after all keys that were typed before the shell took over the terminal.
 _END = "<end of what was typed>"
 #: Seconds to wait for the sentinel.
 _TIMEOUT = 2.0

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from tui.screens.page import Page
 
     class CommandUi(Ui, OverlayUi, ReturnUi, Protocol):
-        """What the command line uses of its workspace."""
+        """The parts of ``Workspace`` that the ``:`` command line uses."""
 
         settings: SessionFactory
         searched: frozenset[Kind]
@@ -48,9 +48,9 @@ if TYPE_CHECKING:
         def watch_soon(self) -> None: ...
 
 
-#: Seconds to wait for the lists of nodes that have just been connected.
+#: Seconds to wait for newly connected nodes to list their containers, volumes and other local objects.
 _LISTING_TIMEOUT = 5.0
-_SEARCH_HINT = " Press enter to search there."
+_SEARCH_HINT = " Press enter to connect and search."
 
 
 def line_after_accept(suggestion: Suggestion) -> LineEdit:
@@ -240,7 +240,7 @@ class CommandPane(FooterPopup):
             self.close()
             self._run(text, command)
             return
-        # A name that looks like a typing error gets its correction first.
+        # If the name looks like a typo, suggest the correction first. A second enter searches the other nodes.
         again = command + _SEARCH_HINT
         if isinstance(command, MaybeElsewhere) and (not command.mistyped or self._refused == again):
             self.close()
@@ -257,7 +257,10 @@ class CommandPane(FooterPopup):
         self._ui.run_action_spec(command.action, command.context)
 
     async def _search(self, text: str, not_found: str) -> None:
-        """Connects to the remaining nodes, and runs a command that names an object which they may have."""
+        """Retries the command ``text``, which names an object that may exist only on a node that is not connected yet.
+
+        Connects to those nodes and lists their objects first. ``not_found`` is the error to show if the user cancels.
+        """
         from backends.state.waiting import wait_until
         from tui.actions.line.command import parse
 
@@ -273,7 +276,7 @@ class CommandPane(FooterPopup):
         ui.searched = NODE_LOCAL
         ui.watch_soon()
         try:
-            with contextlib.suppress(BackendError):  # the object may be on one of the others
+            with contextlib.suppress(BackendError):  # the object may still be on a node that did connect
                 if not await ui.prompts.reach(node_ids, patient=False):
                     ui.prompts.reopen(text, not_found)
                     return
@@ -287,7 +290,7 @@ class CommandPane(FooterPopup):
         elif ui.prompts.is_free:
             self._run(text, command)
         else:
-            ui.show_message(f"not run, because you moved on: {text}", bad=True)
+            ui.show_message(f"not run, because you left the page or started typing: {text}", bad=True)
 
     def _is_abbreviated(self) -> bool:
         """Returns whether the typed text is an unfinished command name, such as ``ne`` for ``networks``."""
@@ -300,7 +303,9 @@ class CommandPane(FooterPopup):
         return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
 
     def _runnable(self, suggestion: Suggestion) -> ParsedCommand | None:
-        """Parses an autocomplete suggestion so that Enter can run it; ``None`` if it is invalid or makes changes."""
+        """Parses a completion so that Enter can run it at once. Returns ``None`` if it is invalid or would change the
+        cluster.
+        """
         from tui.actions.line.command import parse
 
         command = parse(suggestion.insert, self._line_context())

@@ -26,13 +26,13 @@ class CommandLineState(Struct, frozen=True):
     text: str
     candidates: Sequence[Suggestion]
     at: int
-    """Index of the selected candidate."""
+    """Index of the selected completion in ``candidates``."""
     preview: Sequence[tuple[str, str]]
     """Preview or error rows, as (text, style)."""
     error_span: tuple[int, int] = (-1, -1)
     """Start and end offsets of the error in the line."""
     form: bool = False
-    """Whether the line can be opened in a form."""
+    """Whether the typed Docker command can be opened as a form."""
 
 
 def first_shown(selected: int) -> int:
