@@ -50,7 +50,7 @@ class OpenClusters:
         """
         self._closing: dict[Workspace, asyncio.Task[None]] = {}
         self.current = self._add(session, start, 0)
-        self._on_probation = self.current if demo_if_none else None
+        self._replaced_on_failure = self.current if demo_if_none else None
         """With ``--demo-if-none``, the first cluster. The demo replaces it if its first connection attempt fails."""
 
     # Opening
@@ -116,11 +116,11 @@ class OpenClusters:
         Returns whether the demo was opened.
         """
         link = workspace.cluster.snapshot.link
-        if workspace is not self._on_probation or (link.state is LinkState.CONNECTING and not link.problem):
+        if workspace is not self._replaced_on_failure or (link.state is LinkState.CONNECTING and not link.problem):
             return False
         if not self._mounted:
             return False  # ``screen_mounted`` redraws, which calls this method again
-        self._on_probation = None
+        self._replaced_on_failure = None
         if link.state is LinkState.LIVE:
             return False
         self.open_demo(no_engine(link.endpoint or workspace.session.endpoint, link.problem))

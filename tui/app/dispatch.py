@@ -239,7 +239,11 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "alarm-go": _go_to_alarm,
     "replay-at": _replay_at,
     "replay-toggle": _toggle_replay,
-    **{f"replay-{way}-{unit}": partial(_step, f"{way}-{unit}") for way in ("previous", "next") for unit in _UNITS},
+    **{
+        f"replay-{direction}-{unit}": partial(_step, f"{direction}-{unit}")
+        for direction in ("previous", "next")
+        for unit in _UNITS
+    },
     "session-open": partial(_session, close=False),
     "session-close": partial(_session, close=True),
 }

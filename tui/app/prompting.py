@@ -200,8 +200,8 @@ class PromptScheduler:
 
     def discard_deferred(self) -> None:
         """Drops the prompts that are still waiting to be shown. Called when the cluster is closed."""
-        late, self.deferred = self.deferred, []
-        for prompt in late:
+        queued, self.deferred = self.deferred, []
+        for prompt in queued:
             prompt.drop()
 
     def _update_header(self) -> None:

@@ -62,7 +62,7 @@ def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
     dropped += filter(None, [workspace.pages.page.unsent_warning])
     copies = workspace.running_copies
     dropped += [f"{copy.label}: the copy will be cancelled and its partial data removed." for copy in copies]
-    unanswered = [late.question for late in workspace.prompts.deferred]
+    unanswered = [queued.question for queued in workspace.prompts.deferred]
     if not workspace.on_screen:
         unanswered += filter(None, (workspace.prompt_pane.prompt, workspace.dialog.content))
     dropped += [

@@ -112,10 +112,10 @@ class NodeReach:
             if (self._chose_ssh or self._nodes.swarm_link.refusal) and self._can_log_in(needs_choice, ctx):
                 await self._use_ssh(needs_choice)
             if not (optional and self._declined):
-                goes_on = optional and not changes
-                if not await self._resolve(node_ids, optional=goes_on, host=host):
+                can_skip = optional and not changes
+                if not await self._resolve(node_ids, optional=can_skip, host=host):
                     self._declined |= optional
-                    if not goes_on:
+                    if not can_skip:
                         return False
             if not optional:
                 self._raise_if_link_failed(node_ids)
@@ -254,8 +254,8 @@ class NodeReach:
         """
         dialogs: list[ReachDialog] = []
 
-        def build(answer: Callable[[bool], None]) -> ReachDialog:
-            dialogs.append(ReachDialog(self._workspace, answer, choices, needed, optional=optional))
+        def build(on_answer: Callable[[bool], None]) -> ReachDialog:
+            dialogs.append(ReachDialog(self._workspace, on_answer, choices, needed, optional=optional))
             return dialogs[0]
 
         self._workspace.ctx = self._workspace.render_context()  # the next frame may come after the dialog
@@ -294,10 +294,10 @@ class NodeReach:
         keyless = {id: one for id, one in obstacles.items() if one is not None and one.step is SshStep.KEY}
         if self._chose_ssh or not keyless or len(keyless) < len(obstacles):
             return True
-        return await self._prompts.confirmed(lambda answer: MissingKey(self._workspace, answer, keyless))
+        return await self._prompts.confirmed(lambda on_answer: MissingKey(self._workspace, on_answer, keyless))
 
     async def _trusted(self, keys: Sequence[Question]) -> bool:
-        return await self._prompts.confirmed(lambda answer: HostKeyList(self._workspace, answer, keys))
+        return await self._prompts.confirmed(lambda on_answer: HostKeyList(self._workspace, on_answer, keys))
 
     async def _log_in(self, node_id: str, questions: Sequence[Question]) -> None:
         self._prompts.expect_login(node_id, when_free=True)

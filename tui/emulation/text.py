@@ -61,8 +61,8 @@ def find(emulator: Emulator, needle: str) -> list[tuple[Point, Point]]:
 
     # Search backwards, so that the limit drops the oldest matches.
     pattern = re.compile(re.escape(needle[::-1]), re.IGNORECASE if needle == needle.lower() else 0)
-    found = islice(pattern.finditer("".join(texts)[::-1]), _MAX_MATCHES)
-    spans = [(starts[-1] - match.end(), starts[-1] - match.start()) for match in found]
+    matches = islice(pattern.finditer("".join(texts)[::-1]), _MAX_MATCHES)
+    spans = [(starts[-1] - match.end(), starts[-1] - match.start()) for match in matches]
     return [
         (point(start, bisect_right(starts, start) - 1), point(stop, bisect_right(starts, stop - 1) - 1))
         for start, stop in reversed(spans)

@@ -349,7 +349,7 @@ def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
 def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wide: bool) -> Line:
     parts: list[Span] = [(f"{noun} ", "muted"), (f"{total:,}", "")]
     if wide:
-        parts += [(f" {sym(_SYMBOLS[color])} {count:,} {word}", color) for word, color, count in problems]
+        parts += [(f" {sym(_SYMBOLS[color])} {count:,} {state}", color) for state, color, count in problems]
     else:
         parts += [(f" {sym(_SYMBOLS[color])}{count:,}", color) for color, count in by_class(problems).items()]
     return tuple(parts)

@@ -48,7 +48,7 @@ class Tally(Struct):
 
 def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
     counts = Counter(states)
-    notable = [(word, str(severity(word)), count) for word, count in counts.items() if severity(word) in _NOTABLE]
+    notable = [(state, str(severity(state)), count) for state, count in counts.items() if severity(state) in _NOTABLE]
     return tuple(sorted(notable, key=lambda item: (rank(item[0]), item[0])))
 
 

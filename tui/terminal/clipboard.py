@@ -46,7 +46,7 @@ async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> s
         if await _tmux(text, "load-buffer", "-w", "-") is None:
             return f"copied {name} if set-clipboard is on (tmux < 3.2)"
         client = (await _tmux("", "display-message", "-p", "#{client_termname} #{client_termfeatures}") or "").split()
-        if not any("clipboard" in word.split(",") for word in client[1:]):
+        if not any("clipboard" in features.split(",") for features in client[1:]):
             return f"copied {name} to the tmux buffer only; paste with tmux paste-buffer"
         term = client[0]
     else:

@@ -76,7 +76,7 @@ def file_arguments(executable: str, path: Path, line: int = 0) -> tuple[str, ...
     """
     known = _AT_LINE.get(_real_name(executable)) or _AT_LINE.get(Path(executable).name)
     name = str(path.absolute())  # a relative name may look like an option
-    return tuple(word.format(path=name, line=line) for word in known) if known and line > 0 else (name,)
+    return tuple(arg.format(path=name, line=line) for arg in known) if known and line > 0 else (name,)
 
 
 async def edit_file(ui: Suspendable, path: Path, *, line: int = 0, secret: bool = False) -> None:

@@ -71,8 +71,8 @@ class RawInput:
         special = _SPECIAL.search(self._unread)
         stop = special or _INCOMPLETE.search(self._unread)
         if keys := self._unread[: stop.start() if stop else None]:
-            before, found, _ = keys.partition(prefix) if prefix else (keys, "", "")
-            return InputKind.KEYS, self.take(len(before or found))
+            before, separator, _ = keys.partition(prefix) if prefix else (keys, "", "")
+            return InputKind.KEYS, self.take(len(before or separator))
         if special is None:
             return None
         if (sequence := self.take(special.end())) != PASTE_BEGIN:
