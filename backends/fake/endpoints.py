@@ -70,9 +70,9 @@ class EndpointIndex:
 
     def resolve(self, container: Obj, name: str) -> list[str]:
         """Resolves a name as Docker's embedded DNS server would for a container; empty if the name is unknown."""
-        asked = name.lower().removesuffix(".")
+        query = name.lower().removesuffix(".")
         for network_name, entry in container["NetworkSettings"]["Networks"].items():
-            network, name = entry["NetworkID"], asked.removesuffix(f".{network_name.lower()}")
+            network, name = entry["NetworkID"], query.removesuffix(f".{network_name.lower()}")
             service = self._by_name.get((network, name.removeprefix("tasks.")))
             if service is not None and (targets := self.targets(network, service)):
                 virtual = virtual_ip(service, network)

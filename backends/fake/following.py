@@ -34,11 +34,13 @@ def captures(world: World, node_id: str, request: Obj) -> Obj:
     seen = world.followed.get(request["mark"], [])
     for at in request["namespaces"]:
         with suppress(OSError):
-            links = [one.to_json() for one in FakeNamespace.find(world, host, at).interfaces]
+            links = [nic.to_json() for nic in FakeNamespace.find(world, host, at).interfaces]
             if any(at == key[:10] for key in world.networks):
                 links = handle_request(world, node_id, {"do": "overlay", "at": at})["interfaces"]
-            own = [{**fields, "at": order} for order, (*place, fields) in enumerate(seen) if place == [host.name, at]]
-            results[at] = {"sightings": own, "links": links}
+            sightings = [
+                {**fields, "at": order} for order, (*place, fields) in enumerate(seen) if place == [host.name, at]
+            ]
+            results[at] = {"sightings": sightings, "links": links}
     return {"namespaces": results}
 
 
@@ -91,20 +93,24 @@ def _path(sender: FakeNamespace, at: str, nic: Nic, receiver: FakeEndpoint | Non
     elif there is not here and not delivery_stages(world, here, there, f"{packet['port']} {packet['protocol']}"):
         return
     for container in (*there.containers.values(), None):
-        for own in interfaces_of(world, there, container):
-            if _ip(own) == to and (container is None or container["HostConfig"]["NetworkMode"] != "host"):
-                yield seen(there, container["Id"] if container is not None else "", own.name, False)
+        for target_nic in interfaces_of(world, there, container):
+            if _ip(target_nic) == to and (container is None or container["HostConfig"]["NetworkMode"] != "host"):
+                yield seen(there, container["Id"] if container is not None else "", target_nic.name, False)
                 return
 
 
 def _routing(namespace: FakeNamespace, request: Obj) -> Obj:
-    to, nics = request["destination"], [one for one in namespace.interfaces if one.address]
+    to, nics = request["destination"], [iface for iface in namespace.interfaces if iface.address]
     nic, gateway = route_to(nics, to)
     route: Obj = {"to": to, "problem": "Network is unreachable"}
     if nic is not None:
         route = {"to": to, "interface": nic.name, "gateway": gateway, "source": _ip(nic), "local": nic.name == "lo"}
-    routes = [{"to": str(ip_interface(one.address).network), "interface": one.name, "connected": True} for one in nics]
-    routes += [{"to": "0.0.0.0/0", "interface": one.name, "gateway": one.gateway} for one in nics if one.gateway]
+    routes = [
+        {"to": str(ip_interface(iface.address).network), "interface": iface.name, "connected": True} for iface in nics
+    ]
+    routes += [
+        {"to": "0.0.0.0/0", "interface": iface.name, "gateway": iface.gateway} for iface in nics if iface.gateway
+    ]
     return {"route": route, "routes": [{"to": f"{to}/32", "kind": "local"}] if route.get("local") else routes}
 
 

@@ -180,7 +180,7 @@ class FakeHostConnector:
         address = target.host if by_address else f"10.20.1.{100 + self._candidate_count}"
         name = target.host
         if by_address:
-            stem = "worker-" if any(one.startswith("worker-") for one in names) else "node"
+            stem = "worker-" if any(hostname.startswith("worker-") for hostname in names) else "node"
             name = next(f"{stem}{n}" for n in range(6, 999) if f"{stem}{n}" not in names)
         if address.endswith(".28"):
             name = "worker-3"

@@ -79,7 +79,7 @@ def _of_node(world: World, host: FakeHost) -> Iterator[Nic]:
     yield LOOPBACK
     subnet_base = host.address.rpartition(".")[0]
     yield Nic("eth0", 2, 1500, "", f"{host.address}/24", f"{subnet_base}.1")
-    parents = {(one["Options"] or {}).get("parent", "") for one in world.networks.values()}
+    parents = {(net["Options"] or {}).get("parent", "") for net in world.networks.values()}
     for number, parent in enumerate(sorted(parents - {"", "eth0"})):
         yield Nic(parent, 3 + number, kind="vlan")
     bridges: dict[str, int] = {}
@@ -108,10 +108,10 @@ def _uses_host_network(container: Obj) -> bool:
 def route_to(nics: list[Nic], address: str) -> tuple[Nic | None, str]:
     """Returns the outgoing interface and gateway for an address; the interface is ``None`` without a route."""
     packed = ip_address(address)
-    if packed.is_loopback or any(one.address.partition("/")[0] == address for one in nics):
+    if packed.is_loopback or any(nic.address.partition("/")[0] == address for nic in nics):
         return LOOPBACK, ""
-    on_link = next((one for one in nics if one.address and packed in ip_interface(one.address).network), None)
-    default = next((one for one in reversed(nics) if one.gateway), None)
+    on_link = next((nic for nic in nics if nic.address and packed in ip_interface(nic.address).network), None)
+    default = next((nic for nic in reversed(nics) if nic.gateway), None)
     return (on_link, "") if on_link is not None else (default, default.gateway if default is not None else "")
 
 
@@ -124,13 +124,17 @@ def endpoint_at(world: World, host: FakeHost, container: Obj | None, nic: Nic, a
         return endpoint
     service = index.virtual.get((nic.network, address))
     if service is not None:
-        targets = [index.by_network[nic.network][one] for one in index.targets(nic.network, service)]
+        targets = [index.by_network[nic.network][ip] for ip in index.targets(nic.network, service)]
         return min(targets, key=lambda end: end.host is not host, default=FakeEndpoint(address, host))
     network = world.networks.get(nic.network)
     if network is not None:
         return FakeEndpoint(address, host) if network["IPAM"]["Config"][0].get("Gateway") == address else None
     return next(
-        (FakeEndpoint(address, one) for one in world.hosts.values() if one.address == address and is_up(world, one)),
+        (
+            FakeEndpoint(address, peer)
+            for peer in world.hosts.values()
+            if peer.address == address and is_up(world, peer)
+        ),
         None,
     )
 
@@ -174,7 +178,7 @@ def published(world: World, host: FakeHost) -> Iterator[tuple[str, int, str, int
     for container in host.containers.values():
         if not container["State"]["Running"]:
             continue
-        address = next((one["IPAddress"] for one in container["NetworkSettings"]["Networks"].values()), "")
+        address = next((endpoint["IPAddress"] for endpoint in container["NetworkSettings"]["Networks"].values()), "")
         owner = world.services.get(container["Config"]["Labels"].get("com.docker.swarm.service.id", ""))
         for entry in (owner["Endpoint"].get("Ports") or ()) if owner is not None else ():
             if entry.get("PublishMode") == "host":
@@ -209,15 +213,15 @@ def rules(world: World, host: FakeHost) -> Obj:
 def _saved_rules(world: World, host: FakeHost) -> Iterator[str]:
     """Yields the lines of ``iptables-save -c``."""
     bridges = [nic.name for nic in _of_node(world, host) if nic.kind == "bridge"]
-    own = ("DOCKER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1", "DOCKER-ISOLATION-STAGE-2", "DOCKER-USER")
+    docker_chains = ("DOCKER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1", "DOCKER-ISOLATION-STAGE-2", "DOCKER-USER")
     accepts, translations = [], []
     for protocol, port, address, target in published(world, host):
         chain, match = "DOCKER-INGRESS" if address == MESH else "DOCKER", f"-p {protocol} -m {protocol} --dport"
         accepts.append(f"[320:19200] -A {chain} -d {address}/32 {match} {target} -j ACCEPT")
         translations.append(f"[320:19200] -A {chain} {match} {port} -j DNAT --to-destination {address}:{target}")
     yield "*filter"
-    for chain in ("INPUT", "FORWARD", "OUTPUT", *own):
-        yield f":{chain} {'DROP' if chain == 'FORWARD' else '-' if chain in own else 'ACCEPT'} [0:0]"
+    for chain in ("INPUT", "FORWARD", "OUTPUT", *docker_chains):
+        yield f":{chain} {'DROP' if chain == 'FORWARD' else '-' if chain in docker_chains else 'ACCEPT'} [0:0]"
     for chain in ("DOCKER-USER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1"):
         yield f"[91822:7420113] -A FORWARD -j {chain}"
     for name in bridges:
@@ -228,8 +232,8 @@ def _saved_rules(world: World, host: FakeHost) -> Iterator[str]:
         yield f"[0:0] -A DOCKER-ISOLATION-STAGE-1 -i {name} ! -o {name} -j DOCKER-ISOLATION-STAGE-2"
         yield f"[0:0] -A DOCKER-ISOLATION-STAGE-2 -o {name} -j DROP"
     yield from (*accepts, "COMMIT", "*nat")
-    for chain in ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING", *own[:2]):
-        yield f":{chain} {'-' if chain in own else 'ACCEPT'} [0:0]"
+    for chain in ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING", *docker_chains[:2]):
+        yield f":{chain} {'-' if chain in docker_chains else 'ACCEPT'} [0:0]"
     for chain in ("DOCKER-INGRESS", "DOCKER"):
         yield f"[5120:307200] -A PREROUTING -m addrtype --dst-type LOCAL -j {chain}"
     yield "[12:720] -A OUTPUT -m addrtype --dst-type LOCAL -j DOCKER-INGRESS"

@@ -44,8 +44,8 @@ def of_tasks(world: World, tasks: Callable[[], Iterable[Obj]]) -> FindSources:
         return LogSource(container, ",".join(f"com.docker.swarm.{k}.id={id}" for k, id in ids.items()), host.node_id)
 
     def find() -> list[LogSource]:
-        sources = (source(task, *found) for task in tasks() if (found := world.container_of(task)))
-        return [one for one in sources if _is_ready(world, one.node_id) and readable(one.container)]
+        sources = (source(task, *located) for task in tasks() if (located := world.container_of(task)))
+        return [item for item in sources if _is_ready(world, item.node_id) and readable(item.container)]
 
     return find
 
@@ -144,14 +144,14 @@ async def _follow(
     """
     flood = api.flood(log_format, find()) if api.flood else None
     sent: dict[str, int] = {}
-    served: dict[str, bool] = {}
+    streaming: dict[str, bool] = {}
     active = True
     while active:
         await asyncio.sleep(0.05)
         sources, now = find(), api.world.now()
         active = swarm or any(source.container["State"]["Running"] for source in sources)
-        for node_id in served:
-            served[node_id] = served[node_id] and (not swarm or _is_ready(api.world, node_id))
+        for node_id in streaming:
+            streaming[node_id] = streaming[node_id] and (not swarm or _is_ready(api.world, node_id))
         if flood is not None and (output := flood(now)) is not None:
             yield output
             continue
@@ -159,7 +159,7 @@ async def _follow(
             log = Log(source.container)
             start, end = sent.get(source.container["Id"], log.count(until)), log.count(now)
             sent[source.container["Id"]] = end
-            if served.setdefault(source.node_id, True) and end > start:
+            if streaming.setdefault(source.node_id, True) and end > start:
                 for line in map(log.line, range(start, end)):
                     if line.terminated:  # real engines also usually withhold a final line that has no newline
                         yield log_format.render(line, source.details)

@@ -165,7 +165,7 @@ def _mark(namespace: FakeNamespace, request: Obj) -> Obj:
     Port 0 stands for ESP (IPsec).
     """
     for address, port, text in request["to"]:
-        target = next((one for one in namespace.world.hosts.values() if one.address == address), namespace.host)
+        target = next((host for host in namespace.world.hosts.values() if host.address == address), namespace.host)
         stages = delivery_stages(namespace.world, namespace.host, target, f"{port} udp" if port else "ESP")
         _notify_sniffers(namespace.world, namespace.host, target, text, stages, marked=True)
     return {"problems": [""] * len(request["to"])}
@@ -206,7 +206,7 @@ def _container(namespace: FakeNamespace, request: Obj) -> Obj:
 
 
 def _sockets(container: Obj, rows: list[FakeConnection]) -> Iterator[Obj]:
-    counts = Counter((one.local, one.remote, one.remote_port, _STATES[one.state]) for one in rows)
+    counts = Counter((conn.local, conn.remote, conn.remote_port, _STATES[conn.state]) for conn in rows)
     for (local, remote, port, state), count in counts.items():
         yield {"protocol": "tcp", "local": local, "port": 0, "remote": remote, "remote_port": port} | {
             "state": state,
@@ -218,7 +218,7 @@ def _sockets(container: Obj, rows: list[FakeConnection]) -> Iterator[Obj]:
 
 def _node(namespace: FakeNamespace, request: Obj) -> Obj:
     world, host = namespace.world, namespace.host
-    held = [
+    addresses = [
         [container["NetworkSettings"]["SandboxKey"].rpartition("/")[2], _ip_of(nic), nic.peer]
         for container in host.containers.values()
         if container["State"]["Running"] and container["HostConfig"]["NetworkMode"] != "host"
@@ -228,22 +228,22 @@ def _node(namespace: FakeNamespace, request: Obj) -> Obj:
     for (key, name), address in world.balancers.items():
         if name == host.name and key in world.networks:
             ingress = world.networks[key]["Ingress"]
-            held.append(["ingress_sbox" if ingress else f"lb_{key[:9]}", address, 16])
-            held.append([f"1-{key[:10]}", world.networks[key]["IPAM"]["Config"][0]["Gateway"], 0])
+            addresses.append(["ingress_sbox" if ingress else f"lb_{key[:9]}", address, 16])
+            addresses.append([f"1-{key[:10]}", world.networks[key]["IPAM"]["Config"][0]["Gateway"], 0])
             if ingress:
-                held.append(["ingress_sbox", MESH, 18])
-    routed = [one for one in namespace.interfaces if one.address and one is not LOOPBACK]
+                addresses.append(["ingress_sbox", MESH, 18])
+    routed = [nic for nic in namespace.interfaces if nic.address and nic is not LOOPBACK]
     return {
         "interfaces": [
-            one.to_json(driver="" if one.kind or one is LOOPBACK else "virtio_net") for one in namespace.interfaces
+            nic.to_json(driver="" if nic.kind or nic is LOOPBACK else "virtio_net") for nic in namespace.interfaces
         ],
-        "routes": [{"to": "0.0.0.0/0", "interface": one.name, "gateway": one.gateway} for one in routed if one.gateway]
-        + [{"to": str(ip_interface(one.address).network), "interface": one.name, "gateway": ""} for one in routed],
+        "routes": [{"to": "0.0.0.0/0", "interface": nic.name, "gateway": nic.gateway} for nic in routed if nic.gateway]
+        + [{"to": str(ip_interface(nic.address).network), "interface": nic.name, "gateway": ""} for nic in routed],
         "forwards": True,
         "missing": [],
         "firewall": rules(world, host),
         "sockets": list(listeners(world, host, None)),
-        "held": held,
+        "held": addresses,
     }
 
 
@@ -274,10 +274,12 @@ def _balancer(namespace: FakeNamespace, request: Obj) -> Obj:
     for (key, address), service in index.virtual.items():
         if key == network["Id"] and (addresses := index.targets(key, service)):
             ports = service["Endpoint"].get("Ports") or () if network["Ingress"] else ()
-            names = [f"{one['PublishedPort']}/{one['Protocol']}" for one in ports if one.get("PublishMode") != "host"]
+            names = [
+                f"{entry['PublishedPort']}/{entry['Protocol']}" for entry in ports if entry.get("PublishMode") != "host"
+            ]
             targets |= dict.fromkeys(names if network["Ingress"] else [address], addresses)
     return {
-        "interfaces": [one.to_json() for one in namespace.interfaces],
+        "interfaces": [nic.to_json() for nic in namespace.interfaces],
         "forwards": True,
         "has_ipvs": True,
         "targets": targets,
@@ -321,7 +323,7 @@ def _connect(namespace: FakeNamespace, request: Obj) -> Obj:
             if listening and on_node and not _mesh_delivers(namespace.world, endpoint.host, protocol, port):
                 continue
             result.update(result="open" if listening else "refused", ms=_ms(namespace, endpoint))
-    return {"connected": results, "takes": max((one["ms"] / 1000 for one in results), default=0.0)}
+    return {"connected": results, "takes": max((attempt["ms"] / 1000 for attempt in results), default=0.0)}
 
 
 def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> bool:
@@ -329,7 +331,8 @@ def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> b
     for (network, address), service in endpoint_index(world).virtual.items():
         ports = service["Endpoint"].get("Ports") or () if world.networks[network]["Ingress"] else ()
         if any(
-            (one["Protocol"], one["PublishedPort"], one["PublishMode"]) == (protocol, port, "ingress") for one in ports
+            (entry["Protocol"], entry["PublishedPort"], entry["PublishMode"]) == (protocol, port, "ingress")
+            for entry in ports
         ):
             mesh = FakeNamespace.find(world, entry, "ingress_sbox")
             nic, endpoint = mesh.reach(address)
@@ -383,11 +386,11 @@ def _resolve(namespace: FakeNamespace, request: Obj) -> Obj:
 
 def _dials(namespace: FakeNamespace, request: Obj) -> Obj:
     """Simulates watching which addresses and ports a container tries to connect to."""
-    listens = {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)}
-    rows = [one for one in namespace.connections if one.port not in listens and one.state in (_CLOSED, _CONNECTING)]
-    called = Counter((one.remote, one.remote_port, one.state == _CLOSED) for one in rows)
+    listens = {listener["port"] for listener in listeners(namespace.world, namespace.host, namespace.container)}
+    rows = [conn for conn in namespace.connections if conn.port not in listens and conn.state in (_CLOSED, _CONNECTING)]
+    counts = Counter((conn.remote, conn.remote_port, conn.state == _CLOSED) for conn in rows)
     dials = []
-    for (remote, port, open_), count in called.items():
+    for (remote, port, open_), count in counts.items():
         tries = max(1, round(count * request["limit"] / 60))
         dials.append([remote, port, tries, tries if open_ else 0, 0])
     return {"dialled": dials, "takes": request["limit"]}
@@ -399,7 +402,7 @@ def _connect_result(namespace: FakeNamespace, address: str, port: int) -> str:
 
 def _proxied(world: World, proxy: Obj, host: str) -> web.ProxiedRequest:
     def connect(container: Obj, address: str, port: int) -> str:
-        machine = next(one for one in world.hosts.values() if container["Id"] in one.containers)
+        machine = next(node for node in world.hosts.values() if container["Id"] in node.containers)
         return _connect_result(FakeNamespace.find(world, machine, container["Id"]), address, port)
 
     return web.proxied(world, proxy, host, connect)
@@ -409,7 +412,7 @@ def _http_get(namespace: FakeNamespace, request: Obj) -> Obj:
     world, address, port = namespace.world, request["address"], request["port"]
     if (result := _connect_result(namespace, address, port)) != "open":
         return {"failed": "connect", "error": result}
-    proxy = web.proxy_of(world, port) if any(one.address == address for one in world.hosts.values()) else None
+    proxy = web.proxy_of(world, port) if any(node.address == address for node in world.hosts.values()) else None
     if request["tls"] and port != 443:
         return {"failed": "tls", "error": "wrong version number"}
     if proxy is not None and not request["tls"]:

@@ -142,7 +142,7 @@ def listens(world: World, container: Obj) -> tuple[int, ...]:
     if image in _LISTENS:
         return _LISTENS[image]
     service = world.services.get(container["Config"]["Labels"].get("com.docker.swarm.service.id", ""), {})
-    target_ports = [one["TargetPort"] for one in (service.get("Endpoint") or {}).get("Ports") or ()]
+    target_ports = [entry["TargetPort"] for entry in (service.get("Endpoint") or {}).get("Ports") or ()]
     return (*target_ports, *(int(port.partition("/")[0]) for port in container["NetworkSettings"]["Ports"] or ()))
 
 
@@ -158,7 +158,7 @@ def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> It
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
     if flow.resolves_once:
         past = _replaced(world, flow.callee, network)
-        callees = sorted([*past, *(one for one in callees if one.slot not in {old.slot for old in past})], key=_by_slot)
+        callees = sorted([*past, *(end for end in callees if end.slot not in {old.slot for old in past})], key=_by_slot)
     if (flow.caller and not callers) or (flow.callee and not callees):
         return
     virtual = "" if flow.direct else virtual_ip(world.get("service", flow.callee) or {}, network)

@@ -90,12 +90,14 @@ def load_report(world: World, node_id: str, at: float, interval: float, cpu_time
     node = world.nodes.get(node_id, {}).get("Description", {}).get("Resources", {})
     cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))
     containers = world.machine_of(node_id).containers
-    changed = {key[:ID_LENGTH]: usage(one, at) for key, one in containers.items() if one["State"]["Running"]}
-    busy = cpu_times.pop("", 0) + sum(one.cpu - cpu_times.get(id, one.cpu) for id, one in changed.items())
+    changed = {key[:ID_LENGTH]: usage(obj, at) for key, obj in containers.items() if obj["State"]["Running"]}
+    busy = cpu_times.pop("", 0) + sum(
+        counters.cpu - cpu_times.get(id, counters.cpu) for id, counters in changed.items()
+    )
     gone = tuple(cpu_times.keys() - changed.keys())
     cpu_times.clear()
-    cpu_times |= {"": busy} | {id: one.cpu for id, one in changed.items()}
-    used = sum(one.memory for one in changed.values()) + 2 * _GIB
+    cpu_times |= {"": busy} | {id: counters.cpu for id, counters in changed.items()}
+    used = sum(counters.memory for counters in changed.values()) + 2 * _GIB
     totals = NodeCounters(busy / 1e9, cores, memory, min(memory, used), 98 * _GIB, 37 * _GIB)
     return LoadReport(at, interval, 0.4, totals, changed, gone)
 

@@ -41,16 +41,16 @@ def routed_service(world: World, host: str) -> Obj | None:
 
 def public_addresses(world: World, name: str) -> list[str]:
     """Simulates public DNS: a host name that Traefik routes resolves to the managers, and any other to nothing."""
-    managers = [one for one in world.nodes.values() if one["Spec"]["Role"] == "manager"]
+    managers = [node for node in world.nodes.values() if node["Spec"]["Role"] == "manager"]
     is_public = name.endswith(f".{_DOMAIN}") and routed_service(world, name) is not None
-    return sorted(one["Status"]["Addr"] for one in managers) if is_public else []
+    return sorted(node["Status"]["Addr"] for node in managers) if is_public else []
 
 
 def proxy_of(world: World, port: int) -> Obj | None:
     """Returns the Traefik service that publishes a port."""
     for service in world.services.values():
         is_traefik = service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"].startswith("traefik:")
-        if is_traefik and any(one.get("PublishedPort") == port for one in service["Endpoint"].get("Ports") or ()):
+        if is_traefik and any(entry.get("PublishedPort") == port for entry in service["Endpoint"].get("Ports") or ()):
             return dict(service)
     return None
 
@@ -65,9 +65,11 @@ def proxied(world: World, proxy: Obj, host: str, connect: Connect) -> ProxiedReq
     ports = [value for key, value in labels.items() if key.endswith(".server.port") and re.fullmatch("[0-9]+", value)]
     if service is None or not ports:
         return ProxiedRequest(404)
-    own, theirs = ([one["NetworkID"] for one in each["Endpoint"].get("VirtualIPs") or ()] for each in (proxy, service))
-    network = min(theirs, key=lambda id: id not in own, default="")
-    senders = [index.by_network[own[0]][one].container for one in index.targets(own[0], proxy)]
+    proxy_networks, service_networks = (
+        [vip["NetworkID"] for vip in svc["Endpoint"].get("VirtualIPs") or ()] for svc in (proxy, service)
+    )
+    network = min(service_networks, key=lambda id: id not in proxy_networks, default="")
+    senders = [index.by_network[proxy_networks[0]][ip].container for ip in index.targets(proxy_networks[0], proxy)]
     attempts = [
         (sender["Id"], {"host": address, "port": int(ports[0]), "result": connect(sender, address, int(ports[0]))})
         for sender in filter(None, senders)
@@ -75,7 +77,7 @@ def proxied(world: World, proxy: Obj, host: str, connect: Connect) -> ProxiedReq
     ]
     if not attempts:
         return ProxiedRequest(404)
-    sender_id, dial = min(attempts, key=lambda one: one[1]["result"] != "open")
+    sender_id, dial = min(attempts, key=lambda attempt: attempt[1]["result"] != "open")
     return ProxiedRequest({"open": 200, "refused": 502}.get(str(dial["result"]), 504), sender_id, dial)
 
 

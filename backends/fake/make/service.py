@@ -148,7 +148,7 @@ def attached_networks(world: World, service: Obj) -> list[str]:
 def virtual_ip(service: Obj, network_id: str) -> str:
     """Returns a service's virtual IP on a network; empty if it has none, as with DNS round robin."""
     addresses = service.get("Endpoint", {}).get("VirtualIPs") or ()
-    return next((one["Addr"].partition("/")[0] for one in addresses if one["NetworkID"] == network_id), "")
+    return next((vip["Addr"].partition("/")[0] for vip in addresses if vip["NetworkID"] == network_id), "")
 
 
 def service_networks(service_spec: Obj) -> list[Obj]:

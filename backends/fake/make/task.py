@@ -86,8 +86,8 @@ def attach(world: World, service: Obj, node: str, fixed: dict[str, str]) -> list
 
 def address_of(task: Obj, network_id: str) -> str:
     """Returns a task's IP address on a network; empty if it has none."""
-    attachments = (one for one in task.get("NetworksAttachments") or () if one["Network"]["ID"] == network_id)
-    return next((one["Addresses"][0].partition("/")[0] for one in attachments), "")
+    attachments = (entry for entry in task.get("NetworksAttachments") or () if entry["Network"]["ID"] == network_id)
+    return next((entry["Addresses"][0].partition("/")[0] for entry in attachments), "")
 
 
 def network_of_task(network: Obj) -> Obj:

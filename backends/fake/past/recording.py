@@ -135,11 +135,11 @@ def _inputs(world: World, at: float) -> Iterator[Input]:
         yield EngineInfoReceived(info, at, primary)
         if primary:
             yield SwarmReceived(decode.swarm(encode(world.cluster)), at)
-            yield listing(Kind.SERVICE, [service_row(world, one, counts=True) for one in world.services.values()])
+            yield listing(Kind.SERVICE, [service_row(world, svc, counts=True) for svc in world.services.values()])
             for kind in (Kind.NODE, Kind.CONFIG, Kind.SECRET):
                 yield listing(kind, list(world.table(kind).values()))
             yield listing(Kind.TASK, [task for task in world.tasks.values() if task.get("ServiceID")])
         local = partial(listing, node_id=host.node_id, authority=primary)
         yield local(Kind.NETWORK, [*(world.networks.values() if primary else ()), *host.networks.values()])
-        yield local(Kind.CONTAINER, [container_row(one, at) for one in host.containers.values()])
+        yield local(Kind.CONTAINER, [container_row(container, at) for container in host.containers.values()])
         yield local(Kind.VOLUME, {"Volumes": list(host.volumes.values())})

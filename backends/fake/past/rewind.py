@@ -28,7 +28,7 @@ def rewind(world: World, at: float) -> None:
     for service in world.services.values():
         _restore_pruned(world, service)
     for host in world.hosts.values():
-        host.containers = {key: one for key, one in host.containers.items() if _time(one["Created"]) <= at}
+        host.containers = {key: obj for key, obj in host.containers.items() if _time(obj["Created"]) <= at}
         for state in (container["State"] for container in host.containers.values()):
             if _time(state["FinishedAt"]) > at:
                 state.update(Status="running", Running=True, ExitCode=0, Error="", OOMKilled=False)

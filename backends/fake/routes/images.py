@@ -54,7 +54,7 @@ def tag(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     name = request.query.get("repo", "").removeprefix("docker.io/").removeprefix("library/")
     target, new = find_image(api.host, ref), f"{name}:{request.query.get('tag') or 'latest'}"
     for image in api.host.images.values():
-        image["RepoTags"] = [one for one in image["RepoTags"] if one != new]
+        image["RepoTags"] = [repo_tag for repo_tag in image["RepoTags"] if repo_tag != new]
     target["RepoTags"].append(new)
     api.world.emit(api.host, "image", "tag", target["Id"], name=new)
     return HttpResponse(201)

@@ -18,7 +18,7 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
     world, host, body = api.world, api.host, request.json()
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
     tagged = image if ":" in image.rpartition("/")[2] else f"{image}:latest"
-    if not any(tagged in found["RepoTags"] for found in host.images.values()):
+    if not any(tagged in stored["RepoTags"] for stored in host.images.values()):
         raise HttpError(404, f"No such image: {tagged}")
     taken = {str(existing["Name"])[1:] for existing in host.containers.values()}
     name = request.query.get("name") or next(
@@ -28,8 +28,8 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
         raise HttpError(409, f'Conflict. The container name "/{name}" is already in use by container "{name}".')
     endpoints = (body.get("NetworkingConfig") or {}).get("EndpointsConfig") or {}
     networks = endpoints or {str(host_config.get("NetworkMode") or "default"): {}}
-    networks = {"bridge" if one == "default" else one: settings for one, settings in networks.items()}
-    attachments = [(world.find_network(host, one), settings or {}) for one, settings in networks.items()]
+    networks = {"bridge" if ref == "default" else ref: settings for ref, settings in networks.items()}
+    attachments = [(world.find_network(host, ref), settings or {}) for ref, settings in networks.items()]
     command = [*(body.get("Entrypoint") or ()), *(body.get("Cmd") or profile_of(image).command)]
     mounts = [*map(_bind, host_config.get("Binds") or ()), *map(_mount, host_config.get("Mounts") or ())]
     container = add_container(

@@ -146,12 +146,12 @@ def info(api: Api, request: HttpRequest) -> HttpResponse:
 def disk(api: Api, request: HttpRequest) -> HttpResponse:
     host, all_containers = api.host, api.host.containers.values()
     mounted = Counter(m.get("Name") for c in all_containers for m in c["Mounts"])
-    held = Counter(c["Image"] for c in all_containers)
+    users = Counter(c["Image"] for c in all_containers)
     layers = sum(i["Size"] for i in host.images.values())
     return json_response(
         {
             "LayersSize": layers * 4 // 5,
-            "Images": [{**i, "SharedSize": i["Size"] // 5, "Containers": held[key]} for key, i in host.images.items()],
+            "Images": [{**i, "SharedSize": i["Size"] // 5, "Containers": users[key]} for key, i in host.images.items()],
             "Containers": [
                 {**container_row(c, api.world.now()), "SizeRw": len(c["Name"]) ** 5} for c in all_containers
             ],

@@ -57,7 +57,7 @@ def _reboot_and_drain(world: World) -> None:
     _node_event(world, _DRAIN, "availability", "active", "drain")
     world.find("node", host.name)["UpdatedAt"] = world.stamp(_DRAIN)
     host.booted = world.now() - REBOOT + 41
-    next(one for one in host.networks.values() if one["Name"] == "bridge")["Created"] = world.stamp(REBOOT - 89)
+    next(net for net in host.networks.values() if net["Name"] == "bridge")["Created"] = world.stamp(REBOOT - 89)
     _log(world, host.name, REBOOT - 88, "engine", 'level=info msg="Starting up"')
     _log(world, host.name, REBOOT - 42, "kernel", "Linux version 6.1.0-25-amd64")
     _log(

@@ -55,9 +55,9 @@ _WORKER_PAST = [
 
 def populate(world: World) -> None:
     """Adds tasks, their containers, standalone containers and each host's images to the simulated swarm."""
-    own = world.find("network", "myoverlaynetwork")["Id"]
+    overlay_id = world.find("network", "myoverlaynetwork")["Id"]
     for name, slot, node, age, head in _RUNNING:
-        fixed = {own: _FIXED[name, slot]} if (name, slot) in _FIXED else {}
+        fixed = {overlay_id: _FIXED[name, slot]} if (name, slot) in _FIXED else {}
         key = swarm_id(f"task/{name}/{slot}/{node}", head)
         task = _task(world, name, slot, node, "running", age + 2, since=age, addresses=fixed, key=key)
         task_container(world, task, since=age, key=hex_id(f"box/{key}", "0b9d33f1" if head == "o0q7t1x9" else ""))

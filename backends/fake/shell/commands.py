@@ -78,7 +78,7 @@ class ShellState:
         """Returns (pid, user, command) for each process, as seen inside the container."""
         first = " ".join([self.container["Path"], *self.container["Args"]])
         rows = [(1, self.profile.user, first)]
-        rows += [(17 + n, user, what) for n, (user, what) in enumerate(self.profile.processes)]
+        rows += [(17 + n, user, cmdline) for n, (user, cmdline) in enumerate(self.profile.processes)]
         return [*rows, (112, self.user, self.name), (119, self.user, self.running)]
 
 
@@ -303,7 +303,7 @@ def _export(sh: ShellState, args: list[str], stdin: str) -> Result:
 
 @command("ps")
 def _ps(sh: ShellState, args: list[str], stdin: str) -> Result:
-    rows = [f"{n:5} {user:9} 0:0{n % 10} {what}" for n, user, what in sh.processes()]
+    rows = [f"{n:5} {user:9} 0:0{n % 10} {cmdline}" for n, user, cmdline in sh.processes()]
     return 0, "\n".join(["  PID USER      TIME COMMAND", *rows]) + "\n"
 
 

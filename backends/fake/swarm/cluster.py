@@ -146,7 +146,7 @@ def make_node(world: World, host: FakeHost, role: str, availability: str) -> Obj
     host.info.pop("Swarm", None)
     if not any(n["Name"] == "docker_gwbridge" for n in host.networks.values()):
         add_local_network(world, host, "docker_gwbridge", "172.18.0.0/16", age=0.0)
-    for key in [key for key, one in world.networks.items() if one["Ingress"]]:
+    for key in [key for key, network in world.networks.items() if network["Ingress"]]:
         allocate_balancer(world, key, host.name)
     node = world.nodes[host.node_id]
     world.touch("node", host.node_id)

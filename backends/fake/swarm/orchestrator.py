@@ -354,8 +354,8 @@ class Orchestrator:
         ]
         past.sort(key=lambda t: t["Status"]["Timestamp"])
         for task in past[: max(0, len(past) - limit)]:
-            if found := world.container_of(task):
-                container_ops.remove(world, *found)
+            if located := world.container_of(task):
+                container_ops.remove(world, *located)
             world.drop_task(task["ID"])
 
 
