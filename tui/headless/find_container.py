@@ -155,7 +155,7 @@ async def needed_nodes(cluster: Cluster, names: Sequence[str], node: str, limit:
 
 
 def _only(snapshot: Snapshot, node: str) -> frozenset[str] | None:
-    return frozenset({id}) if (id := node_id(snapshot, node)) else None
+    return frozenset({resolved}) if (resolved := node_id(snapshot, node)) else None
 
 
 def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -> tuple[Snapshot, list[Key]]:

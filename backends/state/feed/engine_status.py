@@ -82,7 +82,7 @@ class EngineStatus:
         self._offset = offset
         if back:
             self._store.apply([ClockChanged(self.engine_time() - _STEP, self.node_id, self._primary)])
-            self._schedule.refresh_suggestions(self._clock.monotonic())
+            self._schedule.reload_local_objects(self._clock.monotonic())
 
     # -- swarm role -------------------------------------------------------------------------------------
 

@@ -122,7 +122,7 @@ class QuerySchedule:
         self.tasks.reset()
         self._inspected.clear()
 
-    def refresh_suggestions(self, now: float) -> None:
+    def reload_local_objects(self, now: float) -> None:
         """Schedules a reload of the engine's node-local objects, such as containers, if they were loaded before."""
         for name in LOCAL_KINDS:
             if self._kinds[name].full_at > NEVER:
