@@ -103,6 +103,8 @@ def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) 
     signal = _signal(request)
     if signal in _TERMINATING_SIGNALS:
         effect = "is terminated immediately, without time to finish its work"
+        if signal not in ("SIGKILL", "SIG9"):
+            effect = f"receives {signal}, which normally terminates it"
         return action_planner("Kill", effect, REPLACED)(request, snapshot, compiled)
     effect = f"receives {signal}; the effect depends on the process"
     return action_planner(f"Send {signal} to", effect)(request, snapshot, compiled)

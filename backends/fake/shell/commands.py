@@ -135,11 +135,12 @@ def _printf(sh: ShellState, args: list[str], stdin: str) -> Result:
 
 @command("cd")
 def _cd(sh: ShellState, args: list[str], stdin: str) -> Result:
-    target = sh.path(args[0] if args else sh.env.get("HOME", "/root"))
+    name = args[0] if args else sh.env.get("HOME", "/root")
+    target = sh.path(name)
     if not sh.files.exists(target):
-        return 1, sh.format_error(f"cd: can't cd to {args[0]}: No such file or directory")
+        return 1, sh.format_error(f"cd: can't cd to {name}: No such file or directory")
     if not sh.files.is_directory(target):
-        return 1, sh.format_error(f"cd: {args[0]}: Not a directory")
+        return 1, sh.format_error(f"cd: {name}: Not a directory")
     sh.cwd = target
     return 0, ""
 
