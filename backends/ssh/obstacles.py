@@ -130,7 +130,7 @@ def at_prompt(prompt: LoginPrompt, keyless: SshObstacle | None, environment: Env
 
 
 def of_login(target: SshTarget, record: LoginRecord, environment: Environment, offered: Collection[str]) -> SshObstacle:
-    """Returns the cause of a rejected SSH login and how to fix it, judging by the credentials that were tried."""
+    """Returns the cause of a rejected SSH login and how to fix it, based on the credentials that were tried."""
     if record.locked:
         fixes = (
             f"No passphrase was entered for {key}; "

@@ -230,7 +230,7 @@ class _FailureCollector:
         return bisect_left(times, at - _STOP_DELAY) < bisect_right(times, at + TOLERANCE)
 
     def _was_shut_down(self, task_id: str, code: int) -> bool:
-        """Returns whether a task's container exited because Swarm stopped it, judging by its desired state or exit
+        """Returns whether a task's container exited because Swarm stopped it, based on its desired state or exit
         code.
 
         This is needed because the engine keeps only 256 events, so the container's ``kill`` event may be gone.

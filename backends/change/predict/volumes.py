@@ -218,7 +218,7 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 
 
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
-    """Returns true if a task certainly has no anonymous volumes, judging only by its service's spec and its image.
+    """Returns true if a task certainly has no anonymous volumes, based only on its service's spec and its image.
 
     That requires an image pinned by digest, because a tag can refer to a different image on each node.
     """
