@@ -89,20 +89,23 @@ class Part:
         return f"dnet-tui {self.name}"
 
     def command(self) -> str:
-        """Returns the shell command that launches this script on a node. The result of ``source()`` must then be
-        written to the command's stdin.
+        """Returns the shell command that launches this script on a node. The command must work in any login shell.
 
-        The syntax must work in any login shell. ``cd /`` is for safety: if ``PATH`` contains ``.``, a program that
-        another user left in the working directory could run.
+        The caller must then write the result of ``source()`` to the command's stdin.
+
+        The command starts with ``cd /`` for safety. Otherwise, if ``PATH`` contains ``.``, it could run a program that
+        another user left in the working directory.
         """
         return f"cd /; exec sh -c '{SHELL_LINE}' '{self.title}'"
 
     def source(self, *, sudo: bool = False) -> bytes:
-        """Returns the bytes to write to the stdin of ``command()`` in order to start the script.
+        """Returns the bytes that start this script when they are written to the stdin of ``command()``.
 
-        The first line is shell code that finds an interpreter. The second is the compressed Python script, and the
-        third is the awk fallback, if any. If ``sudo`` is set and the script can use root privileges, it runs under
-        ``sudo -n`` for a non-root user.
+        The first line is shell code that finds an interpreter. The second is the compressed Python script. The third is
+        an awk script for nodes without Python, if there is such a script.
+
+        With ``sudo=True``, the script runs under ``sudo -n``, unless the user is already root or ``self.root`` is
+        ``"never"``.
         """
         shell = "sudo=; "
         if sudo and self.root != "never":
@@ -116,7 +119,10 @@ class Part:
         return f"{shell}{_AWK if self.awk else _NO_INTERPRETER}\n".encode() + _packed(self)
 
     def python(self) -> str:
-        """Returns Python source code that bundles all of the script's modules and calls its ``main``."""
+        """Returns the Python source code to run on the node.
+
+        The code contains all modules in ``self.modules``, and calls ``main`` in the last of them.
+        """
         modules = [(f"backends.on_node.{name}", _file(f"{name}.py").decode()) for name in self.modules.split()]
         return _LOAD % ([("backends", ""), ("backends.on_node", ""), *modules], modules[-1][0])
 
@@ -156,14 +162,14 @@ class ProgramStreams(Protocol):
 async def messages(
     session: ProgramStreams, timeout: Callable[[], float | None] = lambda: None, max_line: float = math.inf
 ) -> AsyncIterator[bytes]:
-    """Yields the JSON lines, undecoded, that dnet-tui's script on a node prints. Other output, such as a login banner,
-    is skipped.
+    """Yields each line of JSON that dnet-tui's script on a node prints, as bytes.
 
-    Raises ``TimeoutError`` after ``timeout()`` seconds without output, and ``Disconnected`` for a line longer than
-    ``max_line``.
+    Lines that are not JSON, such as a login banner, are skipped. At EOF, the last skipped line is raised as an error,
+    because it usually explains a failure such as a denied login. The error is ``Unreachable`` if the script never sent
+    a message, and ``Disconnected`` otherwise.
 
-    If there was non-JSON output, its last line is raised as an error at EOF, since it usually explains a failure, such
-    as a denied login. The error is ``Unreachable`` if the script never sent a message, and ``Disconnected`` otherwise.
+    Raises ``TimeoutError`` after ``timeout()`` seconds without output. Raises ``Disconnected`` if a line is longer than
+    ``max_line`` bytes.
     """
     rest, shell_output, started = b"", b"", False
     while True:
@@ -212,7 +218,7 @@ class NodeProgram:
     """
 
     def __init__(self, session: ProgramStreams, name: str, part: Part, *, delay: float = 0.0) -> None:
-        """``delay`` is added to each response timeout, in seconds, for sessions that are slow to deliver messages."""
+        """``delay`` is the number of extra seconds to wait for each response. Use it for slow connections."""
         self._session, self._name, self._part, self._delay = session, name, part, delay
         self._waiting: dict[int, asyncio.Queue[tuple[_Envelope, bytes] | None]] = {}
         self._number = 0
@@ -255,12 +261,13 @@ class NodeProgram:
         until: Callable[[_Response], bool] | None = None,
         **values: Any,
     ) -> _Response:
-        """Asks dnet-tui's script on the node to run an operation, such as ``do="ping"``, and returns the response as a
-        ``kind``.
+        """Asks dnet-tui's script on the node to run an operation, and returns the decoded response.
 
-        A response may consist of several messages. The event ``started`` is set when the first one arrives. The result
-        is the last message, or the first for which ``until(message)`` is true. ``values`` are passed to
-        ``stream_request``.
+        ``kind`` is the class to decode the response into. ``do`` is the operation's name, such as ``"ping"``.
+        ``values`` are passed to ``stream_request``.
+
+        A response may consist of several messages. The ``started`` event is set when the first message arrives. The
+        last message is returned, unless ``until(message)`` is true for an earlier message.
         """
         try:
             async with contextlib.aclosing(self.stream_request(do, **values)) as parts:
@@ -277,11 +284,10 @@ class NodeProgram:
     async def stream_request(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> AsyncGenerator[bytes, None]:
-        """Sends a request to dnet-tui's script on the node, and yields each response line, as undecoded JSON, when it
-        arrives.
+        """Asks dnet-tui's script on the node to run an operation. Yields each line of the response as raw JSON.
 
-        ``at`` is the network namespace to run the operation in. ``limit`` is the timeout in seconds for each network
-        test that the operation performs, not for the whole request.
+        ``do`` is the operation's name, such as ``"ping"``. ``at`` is the network namespace to run it in. ``limit`` is
+        the timeout in seconds for each network test, not for the whole operation.
         """
         if self.ended:
             raise self._disconnected_error()

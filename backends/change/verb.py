@@ -131,7 +131,7 @@ class Verb(Generic[R]):
     """API version that introduced the command."""
 
     def is_node_local(self, request: R, snapshot: Snapshot) -> bool:
-        """Whether the docker command ``request`` changes objects that exist on only one node, such as containers."""
+        """Returns whether a docker command changes objects that exist on only one node, such as containers."""
         return self.needs_target_node_only or self.is_local(request, snapshot)
 
     @property

@@ -88,7 +88,7 @@ class _ArchiveConnection(io.RawIOBase):
                 self._stream.socket.shutdown(socket.SHUT_RDWR)
 
     def release(self) -> None:
-        """Closes the connection. Call it on the event loop, after the thread has ended."""
+        """Closes the connection. Call this on the event loop, after the worker thread has finished the transfer."""
         if self._stream is not None:
             self._stream.close()
 

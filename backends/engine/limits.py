@@ -28,9 +28,9 @@ class Timeouts(Struct, frozen=True):
 
 
 class Deadline:
-    """A timeout that does not count certain periods, such as time spent receiving data.
+    """A timeout of ``limit`` seconds that can be paused, for example while a response is downloading.
 
-    ``excluded_time`` must return the running total of those periods, in seconds.
+    ``excluded_time()`` must return the total number of seconds paused so far.
     """
 
     __slots__ = ("_end", "_excluded_time")

@@ -1,4 +1,7 @@
-"""Engine API paths requested at startup. Imports nothing, so that the requests can start before the slow imports."""
+"""The Engine API paths that dnet-tui requests at startup.
+
+This module has no imports, so that the requests can be sent while the rest of the program is still loading.
+"""
 
 from __future__ import annotations
 

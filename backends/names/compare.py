@@ -40,7 +40,10 @@ class NameState(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class NameComparison:
-    """The result of checking that DNS resolves the names of one service, container or host correctly."""
+    """The result of a DNS check for one service, container or host.
+
+    The check passes if the object's names resolve to the right addresses.
+    """
 
     entry: NameEntry
     state: NameState

@@ -92,7 +92,8 @@ def _nft_chains() -> "dict[tuple[str, str], set[str]]":
 def _legacy_bridge_tables() -> "list[str]":
     """Returns the ebtables-legacy tables whose kernel modules are loaded.
 
-    The kernel has no list of these tables, and querying a table with ``ebtables`` would load its module.
+    It looks in ``/sys/module``, because the kernel has no list of these tables. Trying each table with ``ebtables``
+    would change the node, by loading the table's module.
     """
     return [table for table in ("filter", "nat", "broute") if os.path.isdir("/sys/module/ebtable_" + table)]
 
@@ -125,10 +126,13 @@ def _legacy_ebtables(unread: "list[str]") -> "dict[str, str]":
 
 
 def _save_programs(families: "set[str]", unread: "list[str]") -> "dict[str, str]":
-    """Maps each iptables variant that may have rules here to the program that lists those rules.
+    """Returns the programs to run to list the iptables rules of the current network namespace.
 
-    An example is ``{"iptables-legacy": "iptables-legacy-save"}``. ``families`` are the address families that have
-    nftables tables. If a program is missing, a message is appended to ``unread``.
+    The keys are iptables variants, as in ``{"iptables-legacy": "iptables-legacy-save"}``. Variants without tables are
+    left out.
+
+    ``families`` are the nftables families, such as ``ip6``, in which a table exists. If the program for a legacy
+    variant is not installed, a message is appended to ``unread``.
     """
     programs = {}
     for family, (name, legacy_tables) in _PROGRAMS.items():
@@ -175,7 +179,10 @@ def _native(tables: "set[tuple[str, str]]", unread: "list[str]") -> str:
 
 
 def _ipsets(saved: str) -> "dict[str, str]":
-    """Returns the output of ``ipset save`` for the sets that rules use, except for large ones."""
+    """Returns the output of ``ipset save`` for each IP set that the firewall rules use, by set name.
+
+    ``saved`` is the output of ``iptables-save``. Large sets are left out.
+    """
     names = sorted(set(re.findall(r"--match-set (\w\S*)", saved)))[:_MAX_SETS]
     outputs = _run({name: ["ipset", "save", name] for name in names})
     return {name: text for name, text in outputs.items() if len(text) < _MAX_SET}

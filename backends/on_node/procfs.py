@@ -40,7 +40,10 @@ def status(pid: str) -> "list[bytes]":
 
 
 def network_counters(names: "tuple[str, ...]") -> "dict[str, int]":
-    """Returns kernel counters of the current network namespace, each summed over the protocols that have it."""
+    """Returns the kernel's network counters with the given names, for the current network namespace.
+
+    If several protocols have a counter of the same name, such as ``InCsumErrors``, their values are added up.
+    """
     snmp, netstat, xfrm = (
         content(PROC + "/thread-self/net/" + one).decode() for one in ("snmp", "netstat", "xfrm_stat")
     )

@@ -23,9 +23,9 @@ def write_part(request: "dict[str, Any]", **part: object) -> None:
 
 
 def in_parallel(function: "Callable[[Any], Any]", items: "Iterable[Any]") -> "list[Any]":
-    """Returns ``function(item)`` for each item, running each call on a thread. Calls that raise are left out.
+    """Calls ``function(item)`` for all items in parallel threads, and returns the results in order of completion.
 
-    A new thread starts in the network namespace of the thread that creates it.
+    A call that raises has no result. The threads inherit the caller's network namespace.
     """
     results = []  # type: list[Any]
     threads = [threading.Thread(target=lambda one: results.append(function(one)), args=(item,)) for item in items]
@@ -39,7 +39,7 @@ def in_parallel(function: "Callable[[Any], Any]", items: "Iterable[Any]") -> "li
 def serve(handle: "Callable[[dict[str, Any]], dict[str, Any]]", silence: int) -> None:
     """Calls ``handle`` for each request on stdin, and writes the result to stdout.
 
-    Exits the process at EOF, or after ``silence`` seconds without input.
+    ``silence`` is an idle timeout in seconds. The process exits at EOF, or when stdin has been idle for that long.
     """
 
     def respond(request: "dict[str, Any]") -> None:

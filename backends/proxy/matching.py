@@ -19,7 +19,10 @@ def _best(routes: Iterable[ProxyRoute], request: RoutedRequest) -> ProxyRoute | 
 
 
 def _is_meant(route: ProxyRoute, request: RoutedRequest) -> bool:
-    """Returns whether a proxy route may be meant for a request: its rule matches, names the host, or is unparsable."""
+    """Returns whether the user may have intended a reverse proxy's route to serve an HTTP request.
+
+    This is assumed if the route's rule matches the request, mentions the request's host name, or cannot be parsed.
+    """
     return route.rule is None or bool(route.matches(request)) or knows_host([route], request.host)
 
 
@@ -29,7 +32,11 @@ def chosen_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyR
 
 
 def ignored_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
-    """Returns the route that would serve a request if the proxy were not ignoring it, say because of a bad label."""
+    """Returns a route that should serve an HTTP request, but that the reverse proxy ignores.
+
+    A proxy ignores a route if, for example, one of the route's labels is invalid. Returns ``None`` if there is no such
+    route, or if another route would get the request anyway.
+    """
     chosen = chosen_route(routes, request)
     ignored = _best((one for one in routes if one.having(RouteEffect.IGNORED) and _is_meant(one, request)), request)
     if (
@@ -42,7 +49,7 @@ def ignored_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> Proxy
 
 
 def knows_host(routes: Iterable[ProxyRoute], host: str) -> bool:
-    """Returns whether the rule of any of the reverse proxy's ``routes`` mentions the host name ``host``."""
+    """Returns whether a host name appears in the rule of at least one reverse proxy route."""
     return any(host in (name for name, _ in one.places) or f"`{host}`" in one.rule_text for one in routes)
 
 
@@ -87,9 +94,10 @@ def _add_host(route: ProxyRoute, near: str, host: str) -> str:
 
 
 def _add_binding(route: ProxyRoute, request: RoutedRequest) -> str:
-    """Returns a command that relabels a Traefik router to also serve the request's entry point and protocol.
+    """Returns a command that makes a Traefik router also serve the port and protocol of an HTTP request.
 
-    Returns an empty string rather than expose an HTTPS router over plain HTTP.
+    The command changes the router's labels. The result is empty if Traefik has no entry point on that port. It is also
+    empty if the change would expose an HTTPS router over plain HTTP.
     """
     ports = entry_points(route.proxy) if route.proxy.kind == TRAEFIK else {}
     name = next((name for name, port in ports.items() if port == request.port), "")

@@ -38,9 +38,9 @@ _BASE64_LINE = re.compile(r"(?<![A-Za-z0-9+/=])[A-Za-z0-9+/=]++$", re.MULTILINE)
 
 
 class Redactor:
-    """Returns a deep copy of a value with its secrets redacted.
+    """A callable that returns a deep copy of its argument, with secrets redacted.
 
-    It also clamps numbers and truncates long strings, so that the result passes validation when the recording is read.
+    It also clamps numbers and truncates long strings. Otherwise they would fail validation when the recording is read.
     """
 
     def __init__(self) -> None:
@@ -96,9 +96,11 @@ class Redactor:
 
 
 def redacted_lines(lines: Sequence[str], environment: Sequence[str] = ()) -> list[str]:
-    """Redacts secrets in log lines. The lines are processed together, because a private key spans several of them.
+    """Redacts secrets in a container's log lines.
 
-    ``environment`` holds the program's environment variables and command line. Any secret value found there is hidden
+    The lines are processed together, because a private key spans several lines.
+
+    ``environment`` holds the container's environment variables and command line. Each secret value in it is hidden
     wherever it appears in the log, even without the variable's name.
     """
     text = "\n".join(lines)

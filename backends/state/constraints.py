@@ -1,7 +1,8 @@
-"""Evaluates placement constraints like the swarm scheduler.
+"""Evaluates placement constraints in the same way as the swarm scheduler.
 
-Source: swarmkit ``manager/constraint/constraint.go``. Values are case-insensitive and label keys case-sensitive. A
-missing label counts as empty, so ``!=`` passes; an unknown key matches nothing.
+The rules come from swarmkit's ``manager/constraint/constraint.go``. Values are case-insensitive, but label keys are
+case-sensitive. A missing label counts as an empty string, so a node without the label satisfies ``!=``. No node
+satisfies a constraint with an unknown key.
 """
 
 from __future__ import annotations

@@ -75,10 +75,7 @@ def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
 
 
 def leader_of(nodes: Mapping[str, Node]) -> str:
-    """Returns the node ID of the swarm's leader; empty if unknown.
-
-    The timestamps of swarm changes come from the leader's clock.
-    """
+    """Returns the node ID of the swarm's leader; empty if unknown."""
     return next((node.id for node in nodes.values() if node.is_leader), "")
 
 

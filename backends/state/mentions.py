@@ -25,7 +25,10 @@ class MentionedHost(Value, frozen=True, kw_only=True):
 
 
 class Mention(Value, frozen=True, kw_only=True):
-    """A reference to ``service`` in another service's spec, such as ``DB_HOST=db`` for the service ``db``."""
+    """A reference from one service's spec to another service, such as ``DB_HOST=db``.
+
+    The ``service`` field is the service that is referred to, here ``db``.
+    """
 
     service: Service
     host: MentionedHost

@@ -1,6 +1,7 @@
 """Finds the periods in which a service had no running task.
 
-If a task's exact start or end is unknown, it is assumed to have been running, so downtimes are never overstated.
+A task's exact start or end may be unknown. The task then counts as running for as long as it could have run, so that
+downtimes are never overstated.
 """
 
 from __future__ import annotations
@@ -105,10 +106,11 @@ def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:
 
 
 def _starts(past: Past) -> dict[str, float]:
-    """Returns the time at which each task started running, by task ID, where that is known.
+    """Maps task IDs to the time at which each task started running. Tasks with an unknown start are left out.
 
-    The timestamp in a running task's status is unreliable: Swarm resets it when it asks the task to stop, and when a
-    new leader is elected. It is used only if a container event, the recording or the task's creation time confirms it.
+    The timestamp in a running task's status is unreliable. Swarm resets it when the task is asked to stop, and when a
+    new leader is elected. The timestamp is therefore used only if a container event, the recording or the task's
+    creation time confirms it.
     """
     signs: dict[str, list[float]] = defaultdict(list)
     for event in past.events["container"]:
@@ -135,8 +137,10 @@ def _starts(past: Past) -> dict[str, float]:
 def _running(past: Past, task: Task, start: float | None, gone_by: float) -> _Uptime | None:
     """Returns the period in which a task may have been running; ``None`` if it never started.
 
-    ``gone_by`` is a time by which the task's node is known to have failed. The period ends then at the latest, because
-    a failed node reports the end of its tasks only when it is back.
+    ``start`` is the task's exact start time, if known.
+
+    ``gone_by`` is a time by which the task's node is known to have failed. The period never extends past ``gone_by``.
+    The task's own end time would be too late, because a failed node reports it only after recovering.
     """
     if task.state in BEFORE_RUNNING or task.created is None:
         return None

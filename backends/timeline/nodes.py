@@ -97,7 +97,10 @@ _Change = tuple[float, str, Observation]
 
 
 def _changes(past: Past) -> dict[str, list[_Change]]:
-    """Returns each node's changes of state or availability as (time, new value, evidence), oldest first."""
+    """Maps each node ID to the history of that node's state and availability, oldest first.
+
+    Each entry is (time, new value, evidence). The new value is, for example, ``down`` or ``drain``.
+    """
     changes: dict[str, list[_Change]] = defaultdict(list)
     for event in past.events["node"]:
         values = [event.attributes.get(name) for name in ("state.new", "availability.new")]
@@ -146,9 +149,10 @@ def _from_states(past: Past, node_id: str, changes: Sequence[_Change]) -> list[E
 
 
 def _evicted(past: Past, node_id: str) -> Iterator[tuple[float, Task]]:
-    """Yields (time of replacement, task) for the tasks on a node that Swarm replaced without a failure or spec change.
+    """Yields (time of replacement, task) for each task that Swarm moved off a node.
 
-    This usually means that the node was drained or went down.
+    A task counts as moved if it was replaced although it had not failed and its spec had not changed. This usually
+    means that the node was drained or went down.
     """
     for task in past.tasks_on.get(node_id, ()):
         new = past.successors.get(task.id)
@@ -168,9 +172,10 @@ def was_found_dead(task: Task) -> bool:
 
 
 def _add_evictions(past: Past, node_id: str, episodes: list[Episode]) -> None:
-    """Attaches the tasks that Swarm moved off a node to the outage or drain in ``episodes`` that caused the move.
+    """Attaches each task that Swarm moved off a node to the outage or drain that caused the move.
 
-    If none matches, for example because the node's events have expired, one is inferred from the tasks and appended.
+    ``episodes`` holds the node's known outages and drains. The cause may be missing from that list, for example because
+    the node's events have expired. It is then inferred from the task history and appended.
     """
     for run in runs(_evicted(past, node_id), lambda eviction: eviction[0], 0.5):
         at, tasks = run[0][0], [task for _, task in run]
@@ -194,9 +199,10 @@ def _add_evictions(past: Past, node_id: str, episodes: list[Episode]) -> None:
 
 
 def _inferred(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> Episode | None:
-    """Infers from the task history whether an outage or a drain made Swarm move ``tasks`` off a node at time ``at``.
+    """Infers why Swarm moved ``tasks`` off a node at time ``at``, when no event gives the reason.
 
-    Used when no event gives the reason. Returns ``None`` if the node does not seem to be the cause.
+    Returns an outage or a drain if the task history shows one, or else a ``TASKS_MOVED`` episode with no cause. Returns
+    ``None`` if the move does not seem to be related to the node.
     """
     if not _is_whole_node(past, node_id, at, tasks):
         return None
@@ -242,7 +248,10 @@ def _returns(past: Past, node_id: str) -> list[Observation]:
 
 
 def _add_returns(past: Past, node_id: str, episodes: list[Episode]) -> None:
-    """Adds an outage to ``episodes`` for each event that shows the node coming back up, if its start is unknown."""
+    """Adds the outages of a node for which only the end is known.
+
+    Such an outage shows as an event in which the node comes back up, while ``episodes`` has no outage at that time.
+    """
     for seen in _returns(past, node_id):
         if not any(each.kind is IncidentKind.NODE_LOST and each.includes(seen.at) for each in episodes):
             episode = Episode(kind=IncidentKind.NODE_LOST, node_id=node_id, start=seen.at, end=seen.at, evidence=[seen])
@@ -251,9 +260,10 @@ def _add_returns(past: Past, node_id: str, episodes: list[Episode]) -> None:
 
 
 def _is_whole_node(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -> bool:
-    """Returns whether the replacement of ``tasks`` at time ``at`` was part of moving all tasks off the node.
+    """Returns whether Swarm was moving all tasks off the node when it replaced ``tasks`` at time ``at``.
 
-    This rules out a service update: changing a service's ports also replaces its tasks without changing their spec.
+    This distinguishes an outage or drain from a service update. Comparing task specs is not enough for that, because an
+    update of a service's ports replaces the tasks without changing their spec.
     """
     moved = {task.id for task in tasks}
     for task in past.tasks_on[node_id]:
@@ -275,13 +285,14 @@ def _is_whole_node(past: Past, node_id: str, at: float, tasks: Sequence[Task]) -
 def _state_observation(past: Past, node: Node) -> Observation:
     state = ", ".join(filter(None, (node.state, node.message, f"availability {node.availability}")))
     at = past.swarm_time(node.updated) or past.now
-    return Observation(at=at, source="node state", node=node.name, text=f"{node.name} was last updated; it is {state}")
+    return Observation(at=at, source="node state", node=node.name, text=f"last change to node {node.name}; now {state}")
 
 
 def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> None:
-    """Adds an ongoing outage or drain to ``episodes`` if the node is currently down or drained, and none is listed yet.
+    """Makes sure that ``episodes`` has an ongoing outage or drain if the node is currently down or drained.
 
-    The node's ``UpdatedAt`` is used as the start. The real start may be earlier, since any change updates that field.
+    A newly added episode starts at the node's ``UpdatedAt`` time. The real start may be earlier, because every later
+    change to the node also sets ``UpdatedAt``.
     """
     node = past.snapshot.nodes.get(node_id)
     updated = past.swarm_time(node.updated) if node is not None else None
@@ -311,7 +322,7 @@ def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> Non
 def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
     """Yields a node's reboots and engine restarts since it joined the swarm.
 
-    An engine shutdown without a restart is included if the engine still does not respond.
+    If the engine was shut down and has not responded since, that shutdown is yielded too.
     """
     sources, node, name = past.read[node_id], past.nodes.get(node_id), past.node_name(node_id)
     joined = (past.swarm_time(node.created) if node is not None else None) or -math.inf
@@ -367,10 +378,11 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
 def _unlogged_starts(
     past: Past, node_id: str, stops: Sequence[Observation], starts: Sequence[Observation]
 ) -> list[Observation]:
-    """Finds engine starts that are missing from a node's log, as happens if its log level is above ``info``.
+    """Finds engine starts that are missing from a node's log. An engine does not log its start at levels above
+    ``info``.
 
-    If the node registered with a manager after one of the shutdowns in ``stops``, and none of the known ``starts`` lies
-    in between, that registration is returned as evidence of a start.
+    ``stops`` and ``starts`` are the engine's known shutdowns and starts. If a node registers with a manager after a
+    shutdown, its engine must have started in between. Returns each such registration that no known start explains.
     """
     registrations = [line.observation for line in past.logged_on(Topic.REGISTERED, node_id)]
     returns = (next((seen for seen in registrations if seen.at > stop.at + TOLERANCE), None) for stop in stops)
@@ -396,10 +408,12 @@ def _restarts_in_tasks(past: Past, node_id: str) -> Iterator[Episode]:
 
 
 def _was_killed(past: Past, node_id: str, restart: float) -> bool:
-    """Returns whether there is evidence that the engine crashed or was killed before it started at time ``restart``.
+    """Returns whether there is evidence that an engine restart followed a crash or kill, not a clean shutdown.
 
-    Called if no shutdown message was found. That alone proves nothing, since the message may predate the part of the
-    log that was read.
+    ``restart`` is the time at which the engine started again.
+
+    The caller has found no shutdown message in the node's log. A missing message is not enough evidence, because it may
+    be older than the part of the log that was read.
     """
     if any(line.at < restart - TOLERANCE for line in past.logged_on(Topic.ENGINE_STARTED, node_id)):
         return True
@@ -411,9 +425,10 @@ def _was_killed(past: Past, node_id: str, restart: float) -> bool:
 
 
 def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
-    """Adds a reboot or engine restart to a node's ``episodes``.
+    """Adds a reboot or engine restart to ``episodes``, the periods in which a node was out of service.
 
-    It is merged into an outage that it overlaps, or into another engine restart just before it.
+    A restart that overlaps an outage is merged into that outage. Engine restarts in quick succession are merged into
+    one.
     """
     end = restart.end or restart.start
     for episode in episodes:
@@ -471,9 +486,10 @@ def _heartbeat(past: Past) -> float:
 
 
 def _add_detection_delay(past: Past, episode: Episode) -> None:
-    """Moves the start of a node's outage back by two heartbeat periods, to allow for Swarm's delay in noticing it.
+    """Moves the start of a node's outage back by two heartbeat periods, because Swarm notices a failed node late.
 
-    Swarm marks a node as down three periods after its last heartbeat, so the node failed at least two periods earlier.
+    Swarm marks a node as down three periods after its last heartbeat. The node failed within one period of that
+    heartbeat, since it never sent the next. So it failed at least two periods before it was marked as down.
     """
     if episode.down is None or episode.started_earlier:
         return
@@ -490,11 +506,12 @@ def _add_lost_leadership(
 ) -> None:
     """Moves the start of a former leader's outage back to when the other managers lost contact with it.
 
-    Swarm notices a failed leader late: the new leader waits six heartbeat periods before marking it as down, and never
-    does so if the node is back by then or there is no leader.
+    Swarm notices a failed leader late. The new leader waits six heartbeat periods before marking the old leader as
+    down. The old leader is never marked as down if it returns sooner, or if no new leader is elected.
 
-    The outage is unchanged if the node showed any activity in between. An outage that starts more than six periods
-    after the election is moved only if the node's own log is available to show that it was inactive.
+    The start is not moved if the node showed any activity between the loss of contact and the outage. An outage may
+    start more than six periods after the election. Its start is then moved only if the node's own log confirms that the
+    node was inactive.
     """
     lost = election.loss if election.old and election.loss else election.evidence[0]
     timeout = 6 * (_heartbeat(past) + _HEARTBEAT_JITTER) + TOLERANCE
@@ -546,10 +563,10 @@ def _ended_with(outage: Episode, failure: Failure) -> bool:
 
 
 def _is_restamped(outage: Episode, failure: Failure) -> bool:
-    """Returns whether a task's failure only appears to coincide with an engine restart.
+    """Returns whether the time of a task's failure may be wrong because of an engine restart during ``outage``.
 
-    A restarted engine may reset the status timestamp of tasks that failed earlier, so their real failure time is
-    unknown.
+    A restarted engine may reset the status timestamps of tasks that had failed earlier. Those tasks then seem to have
+    failed at the restart.
     """
     if outage.restarted is None or failure.task is None or (failure.task.created or 0.0) > outage.start:
         return False

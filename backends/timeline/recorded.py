@@ -55,10 +55,12 @@ def read_recorded(recording: RecordedHistory, since: float, until: float) -> Rec
 def _leaderless(
     recording: RecordedHistory, spans: Sequence[tuple[float, float]], since: float, until: float
 ) -> list[tuple[float, float, str]]:
-    """Returns (start, end, manager's node ID) for the most recent recorded periods in which the swarm had no leader.
+    """Returns the most recent recorded periods in which the swarm had no leader.
 
-    During such a period, most requests may just time out. An unbroken series of manager errors therefore counts in full
-    if at least one of them says that there is no leader.
+    Each entry is (start, end, ID of the manager that the recorder was connected to).
+
+    Without a leader, most requests may just time out instead of reporting "no leader". One "no leader" error therefore
+    marks the whole unbroken series of errors around it as such a period.
     """
     periods = []
     changes = [*recording.manager_problems(since, until), (until, "")]
@@ -71,9 +73,10 @@ def _leaderless(
 
 
 def _oom_events(recording: RecordedHistory, tasks: Sequence[Task], before: float) -> Iterator[Event]:
-    """Yields the recorded ``oom`` events of tasks that exited with code 137 (SIGKILL) before the time ``before``.
+    """Yields the recorded ``oom`` events of tasks that exited with code 137 (SIGKILL) earlier than ``before``.
 
-    Events that old are not loaded in bulk, so each task's are looked up separately.
+    The caller loads only the newest events, back to the time ``before``. This function looks up the older ``oom``
+    events task by task.
     """
     killed = [
         task for task in tasks if task.state == "failed" and task.exit_code == 137 and (task.since or 0.0) < before
@@ -87,9 +90,12 @@ def _oom_events(recording: RecordedHistory, tasks: Sequence[Task], before: float
 def _newest_versions(
     recording: RecordedHistory, since: float, until: float
 ) -> tuple[dict[Kind, list[_Version]], float]:
-    """Loads the recorded changes to tasks and services, working back from ``until`` up to about ``_MAX_CHANGES``.
+    """Loads the changes to tasks and services that were recorded from ``since`` to ``until``.
 
-    Returns (the changes by object type, oldest first; the earliest time that was loaded).
+    If there are more than about ``_MAX_CHANGES`` changes, only the newest are loaded.
+
+    Returns a pair. The first item maps each object type to its changes, oldest first. The second is the time from which
+    changes were loaded.
     """
     versions: dict[Kind, list[_Version]] = {Kind.TASK: [], Kind.SERVICE: []}
     end, length, changes = until, _FIRST_SLICE, 0

@@ -21,10 +21,9 @@ _RESET_DNS = f"echo nameserver {DOCKER_DNS} >/etc/resolv.conf"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks the DNS step of a connectivity test.
+    """Checks that the source of a connectivity test resolves the destination's name to the right IP addresses.
 
-    For a test from ``web`` to ``db``, the name ``db`` must resolve to the right IP addresses inside ``web``'s
-    container.
+    The check passes without a DNS lookup if the destination is reached by IP address.
     """
     target = pair.target
     if target.address and not target.typed:
@@ -74,8 +73,9 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
 
 
 def unreadable_settings(pair: Pair, answer: responses.LookupResult) -> NetworkFault | None:
-    """Reports a problem if the container's user cannot read ``/etc/resolv.conf``, and the name is not in
-    ``/etc/hosts``.
+    """Returns a fault if a DNS lookup cannot work because the container's user may not read ``/etc/resolv.conf``.
+
+    Returns ``None`` if the lookup was answered from ``/etc/hosts``.
     """
     inside, node = pair.view.containers.get(pair.a.id), pair.node(pair.a)
     if inside is None or not inside.denied_user or answer.by == "hosts":
@@ -102,7 +102,10 @@ def _leads_to_target(pair: Pair, address: str) -> bool:
 
 
 def _hosts_fault(pair: Pair, name: str, address: str) -> NetworkFault:
-    """Reports that the source container's ``/etc/hosts`` maps ``name`` to the wrong ``address``."""
+    """Returns the fault for a wrong entry in ``/etc/hosts`` of the container that a connectivity test starts from.
+
+    The entry maps ``name`` to ``address``, which does not belong to the test's destination.
+    """
     owner, source = owner_of(pair.snapshot, address, pair.a), pair.evidence.source.service
     what = f"which is not an address of {pair.target.name}"
     if owner is not None and owner.key.kind is not Kind.NODE:

@@ -206,8 +206,10 @@ class SshNodeLink(NodeLink):
         )
 
     async def _check_keys(self, targets: tuple[SshTarget, ...]) -> None:
-        """Sets ``_keyless`` if the user has no SSH key and none of ``targets`` is in known_hosts. Does not use the
-        network.
+        """Checks whether SSH seems not to be set up for this node, without using the network.
+
+        That is the case if the user has no SSH key, and no destination in ``targets`` is in known_hosts. The problem to
+        report is then stored in ``self._keyless``.
         """
         await library.load()
         keyless = None
@@ -249,8 +251,8 @@ class SshNodeLink(NodeLink):
     async def _connect(self, targets: tuple[SshTarget, ...]) -> SshLink:
         """Tries the SSH destinations in order, and returns the first connection that succeeds.
 
-        Stops if a login is refused. All destinations lead to the same machine, which may ban a client after repeated
-        failed logins.
+        After a refused login, the remaining destinations are not tried. They all lead to the same machine, and repeated
+        failed logins could get the user banned there.
         """
         first_error: BackendError | None = None
         unknown: SshTarget | None = None

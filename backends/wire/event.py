@@ -62,9 +62,9 @@ def events(data: bytes, node_id: str, known: dict[int, str] | None = None) -> li
 
     ``data`` must not end in a partial line. Raises ``BadResponse`` for a malformed line.
 
-    Secrets in the command lines of exec events are redacted. That is slow, and health checks repeat the same few
-    commands, so ``known`` caches the results. Pass the same dict in every call for one stream. Its keys are hashes, so
-    it stores no secrets.
+    Secrets in the command lines of exec events are redacted. Redaction is slow, and health checks repeat the same few
+    commands, so the results are cached in the dict ``known``. Pass the same dict in every call for one stream. The dict
+    holds no secrets, because it is keyed by a hash of each command.
     """
     known = {} if known is None else known
     return [_event(e, node_id, known) for e in _EVENT.decode_lines(data) if e.Type]

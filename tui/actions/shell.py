@@ -30,9 +30,10 @@ def connects_on_demand(ui: Ui) -> bool:
 
 
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
-    """Returns a running container of the service, task or container ``key``, or else an error message.
+    """Returns a running container for ``key``, which identifies a service, task or container.
 
-    With ``needs="a shell needs"``, that message can end in "a shell needs a running container".
+    Returns an error message if there is no such container. ``needs`` is the part of that message that names the action,
+    such as "a shell needs" in "web is exited; a shell needs a running container".
     """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
@@ -118,7 +119,8 @@ def _can_reach(context: ActionContext) -> Applies:
 class ExecLine(Struct, frozen=True):
     """A parsed ``:exec`` command.
 
-    ``name`` says where to run it, such as a container or service. If it is empty, the selected table row is used.
+    ``name`` is the object to run the command in, such as a container or service. An empty name means the selected table
+    row.
     """
 
     name: str

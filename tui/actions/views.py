@@ -3,8 +3,8 @@
 Each view has an ID and the commands that open it from the ``:`` command line. It also names the kinds of object that it
 lists.
 
-Tab titles, shortcut keys and tab order are in ``tui.tabs``. The startup screen needs them too, and that module is
-quick to import.
+Tab titles, shortcut keys and tab order are kept separately in ``tui.tabs``, so that the startup screen can use them
+without the delay of importing this module.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Loads the deploy history of the stacks on screen, and how each running stack differs from its last deploy (drift)."""
+"""Loads the deploy history and the drift of the stacks on screen.
+
+Drift is the difference between a running stack and its last deploy.
+"""
 
 from __future__ import annotations
 
@@ -29,9 +32,9 @@ def _versions(snapshot: Snapshot, stack: Stack) -> _Versions:
 
 
 class DriftReader:
-    """Loads and caches how each stack differs from its last deploy (its drift).
+    """Loads and caches each stack's drift: the difference between the running stack and its last deploy.
 
-    A stack is read again only after one of its services, or one of the revisions saved at each deploy, has changed.
+    The drift is loaded again only after the stack's services or its saved deploy history have changed.
     """
 
     def __init__(self, workspace: Workspace) -> None:

@@ -226,7 +226,10 @@ class Workspace:
             self.replay.report_miss()
 
     def _report_failover(self, _: Changes) -> None:
-        """Warns the user when the connection has failed over to another manager, even if this cluster is hidden."""
+        """Warns the user when the connection has failed over to another manager.
+
+        The warning also appears while the user is viewing a different cluster.
+        """
         if self.cluster.snapshot.failover != self._failover:
             self._failover = self.cluster.snapshot.failover
             self.show_toast(self._failover, "warn")
@@ -359,8 +362,9 @@ class Workspace:
 
     @property
     def _can_draw(self) -> bool:
-        """Whether the widgets exist. They do not before they are mounted, or during exit, when updates may still
-        arrive.
+        """Whether the widgets are mounted and can be drawn.
+
+        This is false during startup and exit. Updates from the cluster may still arrive at those times.
         """
         return self.app.is_running and self.screen.is_mounted and self.pages.page.is_attached
 
@@ -457,8 +461,9 @@ class Workspace:
         self.redraw_page(Changes(keys=frozenset({task.key})))
 
     def redraw_page(self, changes: Changes) -> None:
-        """Redraws the page after data has loaded that is not part of the cluster state, such as a failed task's log
-        lines.
+        """Redraws the page to show newly loaded data, such as a failed task's log lines.
+
+        Data that is not part of the cluster state needs this call, because it triggers no automatic redraw.
         """
         self.ctx = self.render_context()
         if self.pages.page.ready and self.on_screen:
@@ -504,8 +509,8 @@ class Workspace:
     def _user_navigates(self) -> bool:
         """Whether the running code is a direct response to the user's latest key press.
 
-        It is false for a background task that finishes after the user has pressed other keys or is typing in a shell.
-        Such a task must not take the focus away from a shell or log pane.
+        Only such code may take the focus away from a shell or log pane. The value is false in a background task if the
+        user has pressed another key since the task started. It is always false while the user is typing in a shell.
         """
         origin = KEY_ORIGIN.get()
         return self.shell_with_keys is None and (origin is None or origin.number == self.input_guard.count)
@@ -549,11 +554,12 @@ class Workspace:
     # Replay
 
     def replay_at(self, at: float, key: Key | None = None, *, settle: bool = True) -> None:
-        """Shows the cluster as it was recorded at time ``at``, or an error if that is not possible. Selects ``key`` if
-        given.
+        """Shows the cluster's recorded state for the Unix time ``at``. Shows an error if that is not possible.
 
-        With ``settle``, the time advances by up to a few seconds, until the recorded state reflects what happened at
-        ``at``.
+        ``key`` is the object to select.
+
+        The recorded state lags slightly behind Docker's events. With ``settle=True``, the replay skips ahead by up to a
+        few seconds, until the state has caught up with the events.
         """
         from tui.app.replay import open_replay
 
@@ -574,10 +580,10 @@ class Workspace:
         return resolve_time(text, now, replay.cluster.spans, self.session.clock(), file=replay.live is None)
 
     def refuses_in_replay(self, reason: str) -> bool:
-        """Blocks an action that is not possible while replaying a recording: shows ``reason`` as an error and returns
-        ``True``.
+        """Returns whether the caller must cancel its action because a recording is being replayed.
 
-        Returns ``False`` for a live cluster, or if ``reason`` is empty.
+        ``reason`` says why the action is impossible in a replay, and is shown to the user as an error. An empty
+        ``reason`` means that the action is allowed.
         """
         if self.is_replay and reason:
             self.show_toast(f"{reason[0].upper()}{reason[1:]}.", replace=True)
@@ -591,9 +597,10 @@ class Workspace:
 
     @property
     def overlay_takes_keys(self) -> bool:
-        """Whether the ``:`` command line, a dialog, a prompt or the command palette receives the key presses.
+        """Whether key presses go to the ``:`` command line, a dialog, a prompt or the command palette.
 
-        Unlike in ``overlay_has_keys``, the palette counts, and a prompt that only shows progress does not.
+        A prompt that only shows progress does not count. The similar property ``overlay_has_keys`` counts every prompt,
+        but ignores the palette.
         """
         prompt = self.prompt_pane.prompt
         return (
@@ -605,8 +612,9 @@ class Workspace:
 
     @property
     def shell_with_keys(self) -> TerminalPage | None:
-        """The shell pane that has the focus, if any. It receives every key except the prefix key, which leaves the
-        pane.
+        """The shell pane that has the keyboard focus, if any.
+
+        That shell receives every key press, except for the one key that leaves the pane (the ``dock.prefix`` binding).
         """
         terminal = self._dock.typed_into if self._dock else None
         return None if terminal is None or self.overlay_takes_keys else terminal
@@ -672,7 +680,10 @@ class Workspace:
             self.screen.chrome.show_status(text, done=False)
 
     def report_error(self, what: str, error: BaseException) -> None:
-        """Shows an error, and logs the traceback if it is unexpected."""
+        """Shows an error to the user. ``what`` names the operation that failed.
+
+        Any exception other than ``BackendError`` is unexpected, so its traceback is also logged.
+        """
         if isinstance(error, BackendError):
             self.show_toast(f"{what}: {error}" + (f" {error.hint}" if error.hint else ""))
             return
@@ -712,10 +723,13 @@ class Workspace:
         dispatch.call(self, name, arguments)
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """Asks once whether to make changes, if dnet-tui runs in a container that lacks the user's configuration.
+        """Asks the user to confirm making changes when dnet-tui cannot see their configuration file.
 
-        Without that file, dnet-tui cannot know which contexts are marked as read-only or as production. Returns
-        ``True`` if it asked, and the caller must then stop. Answering yes calls ``retry``.
+        This happens if dnet-tui runs in a container without that file. It then cannot know which contexts are marked as
+        read-only or as production.
+
+        Returns ``True`` if the question was opened. The caller must then stop. If the user agrees, ``retry`` is called,
+        and the question is not asked again.
         """
         if not self.screen.config_missing or self.session.demo or self.readonly:
             return False

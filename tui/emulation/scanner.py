@@ -1,5 +1,7 @@
-"""Splits a program's output into text that the terminal emulation library (avt) can take as it is, and escape sequences
-that dnet-tui must handle itself.
+"""Splits the output of a program in a shell pane into text and escape sequences.
+
+The text can go straight to avt, the terminal emulation library. It includes the common escape sequences that avt
+handles correctly. dnet-tui must handle all other sequences itself.
 """
 
 from __future__ import annotations
@@ -44,11 +46,10 @@ class Scanner:
         return not self._unfinished and not self._decoder.getstate()[0]
 
     def scan(self, data: bytes) -> Iterator[tuple[Kind, str]]:
-        """Yields a (kind, text) pair for each run of text and each complete escape sequence in the next chunk of
-        output.
+        """Splits the next chunk of terminal output into text and escape sequences. Yields (kind, text) for each piece.
 
-        Sequences are yielded without their leading ``ESC``, or ``ESC [`` for CSI. An incomplete one is buffered for the
-        next call.
+        An escape sequence is yielded without its leading ``ESC``. A CSI sequence also loses the ``[`` that follows. If
+        the chunk ends in the middle of a sequence, that sequence is buffered for the next call.
         """
         text, self._unfinished = self._unfinished + self._decoder.decode(data), ""
         for match in _TOKEN.finditer(text):

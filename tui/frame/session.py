@@ -79,9 +79,10 @@ class Session:
         return self.name or self.context
 
     def named_apart_from(self, others: Sequence[Session]) -> Session:
-        """Returns this session with a display name that none of the ``others`` has.
+        """Makes this session's display name unique among the sessions in ``others``.
 
-        If its name is taken, the engine address or context name is appended in parentheses.
+        If the name is taken, returns a copy whose name ends with the engine address or context name in parentheses.
+        Otherwise returns ``self``.
         """
         if all(other.context != self.context for other in others):
             return self

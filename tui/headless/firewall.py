@@ -22,7 +22,10 @@ _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Prints the commands for each node and returns the exit code. Raises ``BackendError`` and ``UsageError``."""
+    """Prints the commands that open the swarm's ports in each node's firewall. Returns the exit code.
+
+    Raises ``BackendError`` or ``UsageError``.
+    """
     if args.format not in ("", *FORMATS):
         raise UsageError(f"unknown format {args.format}; formats are {', '.join(FORMATS)}")
     cluster = connection.cluster

@@ -1,6 +1,6 @@
 """Decides how to draw on a terminal, from its environment variables and the user's settings.
 
-Imported in the first milliseconds of startup, so it imports nothing.
+This module is needed in the first milliseconds of startup. To load quickly, it has no runtime imports.
 """
 
 from __future__ import annotations
@@ -16,8 +16,9 @@ _TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "
 
 
 def requested_color(theme: str, color: str, no_color: bool) -> str:
-    """Returns the effective ``color`` setting: ``none`` with ``--no-color``, ``16`` with the ``ansi`` theme, else
-    ``color``.
+    """Returns the ``color`` setting, after applying the options that override it.
+
+    ``--no-color`` forces the value ``"none"``. Otherwise, the ``ansi`` theme forces ``"16"``.
     """
     return "none" if no_color else "16" if theme == "ansi" else color
 

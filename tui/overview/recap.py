@@ -25,7 +25,7 @@ _PRESENT_TENSE = re.compile(r" (is|has)(?= (being|in a|down|still|no leader|fail
 def _as_of(incident: Incident, time: str) -> Incident:
     """Rewords an ongoing incident in the past tense: ``web is down`` becomes ``web was down (ongoing at 14:32)``.
 
-    The pane is never refreshed, so the present tense could become wrong.
+    The Overview's list of past incidents is never refreshed, so the present tense could become wrong.
     """
 
     def past(text: str) -> str:
@@ -39,8 +39,8 @@ def _as_of(incident: Incident, time: str) -> Incident:
 def _order(incident: Incident) -> tuple[int, bool, int, float]:
     """Sort key that puts the most severe incidents first.
 
-    For equal severity, finished incidents come first, since the Overview lists current problems anyway. Next come those
-    that affect the most nodes and services, then the newest.
+    On a tie, finished incidents come before ongoing incidents, because the Overview lists current problems elsewhere.
+    Remaining ties go to the incident that affects more nodes and services, and then to the newer incident.
     """
     return rank(incident), incident.end is None, -len(incident.lanes), -incident.start
 
@@ -76,7 +76,7 @@ class Recap(Struct, frozen=True):
         """
         total = len(self.incidents)
         count = ("" if shown >= total else f"{shown} of ") + plural(total, "incident")
-        text = f"{count}{', data gaps' if self.timeline.gaps else ''}   " if total else ""
+        text = f"{count}{', list incomplete' if self.timeline.gaps else ''}   " if total else ""
         return ((text, ""), *hints.keys((key, "timeline") if key else (":timeline", "details")))
 
     def lines(self, now: float, cells: int, height: int) -> list[Line]:

@@ -111,9 +111,10 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
-    """Returns a (title, text) to show instead of "No problems" if not everything has been checked; otherwise ``None``.
+    """Returns the (title, text) to show when the list of problems is empty, but not everything has been checked.
 
-    For example, tasks are still loading, or this node is a worker and cannot see the rest of the swarm.
+    This happens if the tasks are not loaded, or if dnet-tui is connected to a worker, which cannot see the rest of the
+    swarm. Returns ``None`` if everything has been checked.
     """
     snapshot = ctx.snapshot
     pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))

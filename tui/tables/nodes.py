@@ -78,7 +78,7 @@ def _cores(node: Node, ctx: RenderContext) -> str:
 
 
 def _disk_free(node: Node, ctx: RenderContext) -> Line:
-    """Formats free disk space, with a warning symbol below 10 %: ``▲ 5.8 GiB``."""
+    """Formats a node's free disk space. Adds a warning symbol if less than 10 % of the disk is free: ``▲ 5.8 GiB``."""
     load = ctx.snapshot.load.get(node.id)
     if load is None or not load.disk:
         return ()

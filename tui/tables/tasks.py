@@ -48,10 +48,10 @@ _STATUSES: Memo[_TaskStatuses] = Memo(per="services")
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Maps the ID of each of a service's tasks to a tuple of three values. The result is cached.
+    """Returns ``{task ID: (is past, error message, duplicate of)}`` for a service's tasks. The result is cached.
 
-    The values are: whether the task was replaced or scaled away; its error message; and the label of another row that
-    already shows the same error, such as ``slot 3``.
+    A task is past if it was replaced or scaled away. "Duplicate of" is the label of another row that already shows the
+    same error, such as ``slot 3``.
     """
     tasks = relations(snapshot).tasks_of(service_id)
     return _STATUSES.get(snapshot, (tasks,), lambda: _statuses(tasks), id=service_id)

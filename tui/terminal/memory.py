@@ -1,7 +1,9 @@
 """Remembers what the terminal shows, so that only changed cells are sent to it.
 
-Textual on its own resends whole lines, which is slow over SSH. Text is still sent in full if terminals disagree on its
-width.
+Textual on its own resends whole lines, which is slow over SSH.
+
+Some characters have different widths in different terminals. Text with such a character cannot be mapped to cells, so
+it is still sent in full.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ class ScreenMemory:
     """
 
     def __init__(self, erases: bool = False) -> None:
-        """``erases`` is whether the terminal fills erased cells with the current background colour."""
+        """Pass ``erases=True`` if the terminal fills erased cells with the current background colour."""
         self._erases = erases
         self._styles = Styles()
         self._rows: dict[int, _ScreenRow] = {}
@@ -55,7 +57,10 @@ class ScreenMemory:
         self._rows.pop(y, None)
 
     def add_frame(self, frame: str, height: int = 0) -> None:
-        """Queues one screen update from Textual, given as text and escape codes."""
+        """Queues one screen update from Textual, given as text and escape codes.
+
+        ``height`` is the number of rows on the screen. It is used to recognise an update that redraws the whole screen.
+        """
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
         pieces = [(int(y), int(x), text) for y, x, rest in moves if (text := rest.rstrip("\n"))]

@@ -21,7 +21,10 @@ class Match(NamedTuple):
 
 
 def find(lines: Sequence[Line], needle: str, limit: int = 10_000) -> list[Match]:
-    """Returns at most ``limit`` matches of ``needle``; case-sensitive only if it contains a capital."""
+    """Returns up to ``limit`` matches of ``needle``.
+
+    The search ignores case, unless ``needle`` has a capital letter.
+    """
     needle = clean(needle)
     if not needle:
         return []

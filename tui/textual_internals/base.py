@@ -1,4 +1,4 @@
-"""Base classes of the app and its screen, which expose the private parts of Textual that dnet-tui needs."""
+"""Base classes for dnet-tui's app and screen. They wrap the private parts of Textual that dnet-tui needs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _log = logging.getLogger(__name__)
 
 
 class TerminalApp(App[object], inherit_bindings=False):
-    """A Textual app with direct access to its terminal driver, and that can survive unhandled errors."""
+    """A Textual app that has direct access to its terminal driver and can survive unhandled errors."""
 
     prepare_driver: Callable[[FrameDriver], None] | None = None
     """Called with the terminal driver before it starts."""
@@ -67,16 +67,21 @@ class TerminalApp(App[object], inherit_bindings=False):
     def capture_keys(self, prefix: str | None) -> None:
         """Turns off key parsing, so that input can be passed to a shell unchanged, as ``RawKeys`` events.
 
-        Parsing resumes when the user types the control character ``prefix``, or when this is called with ``None``. The
-        prefix and the keys after it arrive as ordinary events until this is called again.
+        ``prefix`` is the control character that the user types to turn parsing back on. That character and the keys
+        after it arrive as ordinary key events. Passing ``None`` also turns parsing back on.
 
-        A call has no effect while a typed prefix is still waiting in the event queue, so call this after every key.
+        A call is ignored while a typed prefix is still waiting in the event queue. Repeat the call after every key, so
+        that an ignored call is retried.
         """
         if isinstance(self._driver, FrameDriver):
             self._driver.capture_keys(prefix)
 
     def key_seen(self, event: Event) -> None:
-        """Tells the driver that all keys before ``event`` have been handled."""
+        """Tells the terminal driver that the app has started to handle the key press ``event``.
+
+        The driver needs this to know when the key that leaves a shell is no longer in the event queue. Until then, it
+        ignores ``capture_keys``.
+        """
         if isinstance(event, Key) and isinstance(self._driver, FrameDriver):
             self._driver.capture.seen(event)
 
@@ -100,7 +105,10 @@ class TerminalApp(App[object], inherit_bindings=False):
 
 
 class SteadyScreen(Screen[None]):
-    """A Textual screen that ignores updates of hidden widgets, which would otherwise leave stale content on screen."""
+    """A Textual screen that ignores updates of hidden widgets.
+
+    Such an update triggers a Textual bug that leaves stale content on screen.
+    """
 
     def __init__(self) -> None:
         super().__init__()

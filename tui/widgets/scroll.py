@@ -11,7 +11,7 @@ class Scroll:
         self.height = 0
 
     def clamp(self, lines: int) -> None:
-        """Limits the scroll position so that the view stays within content that is ``lines`` long."""
+        """Limits the scroll position so that the view stays within the content. ``lines`` is the content's length."""
         self.top = max(0, min(self.top, lines - self.height))
 
     def reveal(self, start: int, end: int) -> None:
@@ -22,7 +22,10 @@ class Scroll:
             self.top = start
 
     def thumb(self, lines: int) -> range:
-        """Returns the rows that the scroll bar's thumb occupies for content ``lines`` long; empty if it all fits."""
+        """Returns the rows that the scroll bar's thumb occupies. ``lines`` is the length of the content.
+
+        The range is empty if the content fits without scrolling.
+        """
         height = self.height
         if lines <= height or height <= 0:
             return range(0)

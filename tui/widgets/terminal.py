@@ -223,8 +223,8 @@ class TerminalView(CachedWidget, can_focus=True):
     def _hold(self, top: int) -> None:
         """Scrolls so that row ``top`` is the first visible row.
 
-        Scrolling to the bottom makes the view follow new output again, unless text is selected: new output would then
-        scroll the selection out of view.
+        Scrolling to the bottom makes the view follow new output again. While text is selected, the view never follows
+        new output, so that the selection stays visible.
         """
         live = self.emulator.top
         self._held = None if top >= live and not self._selection else max(min(top, live), self.emulator.first)

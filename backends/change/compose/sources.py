@@ -70,9 +70,11 @@ class YamlSource:
 
 
 class ProjectSources:
-    """All local files of a Compose project, including those that ``include``, ``extends`` and ``env_file`` refer to.
+    """All local files of a Compose project.
 
-    The constructor reads them. It raises ``BadCommand`` for a file that should not be passed to Compose, for example
+    Files that are referenced by an ``include``, ``extends`` or ``env_file`` key count too.
+
+    The constructor reads the files. It raises ``BadCommand`` if a file should not be passed to Compose, for example
     because it is too large or not valid YAML.
     """
 
@@ -186,7 +188,11 @@ class ProjectSources:
         return self.env_files[path]
 
     def _paths(self, source: YamlSource, nodes: Sequence[yaml.Node]) -> Iterator[tuple[yaml.Node, str]]:
-        """Yields (YAML node, absolute path) for each YAML node whose value is a local path. Remote URLs are skipped."""
+        """Yields (YAML node, absolute path) for each YAML node whose value is a local path.
+
+        Relative paths are resolved against ``source.folder``. URLs are skipped, and the position of the first URL is
+        stored in ``self.remote``.
+        """
         for node in nodes:
             text = estimated(text_of(node), source.scope.estimates)
             if _REMOTE.match(text):

@@ -38,11 +38,12 @@ class DeployHints:
     env: CommandEnvironment
 
     def error(self, message: str, key: str = "") -> FlagError:
-        """Converts an error message from the docker CLI or the engine to an error that gives the line in the Compose
-        file, the cause and a suggested fix.
+        """Turns an error message from the docker CLI or the engine into a more helpful error.
 
-        ``key`` is the offending setting, if known, such as ``ports``. It is relative to the service that the message
-        names.
+        Where possible, the result gives the line in the Compose file, the cause and a suggested fix.
+
+        ``key`` is the service setting that caused the error, such as ``ports``. If the message names the service
+        ``web``, the result then points at ``services.web.ports``.
         """
         message = " ".join(message.split())
         error = compose_only_error(message, self.files, self._offer()) or unbuilt_image(message, self.files)
@@ -81,8 +82,9 @@ class DeployHints:
         return self._position(path.rpartition(".")[0]) if "." in path else None
 
     def _with_env_file(self, error: FlagError) -> FlagError:
-        """If the line that caused ``error`` uses a variable that is set only in a ``.env`` file, extends the error to
-        say that ``docker stack deploy`` does not read that file. Otherwise returns ``error`` unchanged.
+        """Adds a note to ``error`` that ``docker stack deploy`` does not read ``.env`` files.
+
+        The note is added only if the failing line uses a variable that is set nowhere but in a ``.env`` file.
         """
         line = ""
         for file in self.files:
@@ -110,8 +112,9 @@ class DeployHints:
         return unread
 
     def _env_files(self) -> list[str]:
-        """Returns the paths where the user may expect a ``.env`` file to be read: next to the first Compose file, and
-        in the working directory. If both are the same, the list has one entry.
+        """Returns the paths of the ``.env`` files that the user may expect to be read, without duplicates.
+
+        The first path is next to the first Compose file. The second is in the working directory.
         """
         first = self.files[0].path
         beside = self.env.absolute(os.path.join(os.path.dirname(first), ".env"))
@@ -119,8 +122,9 @@ class DeployHints:
         return list(dict.fromkeys((beside if relative.startswith("..") else relative, ".env")))
 
     def _offer(self) -> str:
-        """Returns the text ``run dnet-tui deploy …``, with arguments equivalent to those of this ``docker stack
-        deploy``.
+        """Returns a hint that suggests running ``dnet-tui deploy`` instead of ``docker stack deploy``.
+
+        The hint contains the complete command, with arguments equivalent to those that the user gave.
         """
         options, words = self.request.options, list[str]()
         for text, file in zip(self.request.list_values("compose-file"), self.files, strict=True):

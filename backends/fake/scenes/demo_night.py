@@ -132,9 +132,10 @@ def _log(world: World, node: str, ago: float, source: str, line: str) -> None:
 
 
 def _started(world: World, name: str, slot: int, *, created: float, since: float) -> Obj:
-    """Backdates the running task in a slot of the service ``name``, and its container. Returns the task.
+    """Backdates a running task and its container, and returns the task.
 
-    ``created`` and ``since`` are how many seconds ago the task was created and started running.
+    ``name`` is the name of the task's service. The task was created ``created`` seconds ago, and has been running for
+    ``since`` seconds.
     """
     tasks = world.tasks_of(world.find("service", name)["ID"])
     task = next(task for task in tasks if task.get("Slot") == slot and task["Status"]["State"] == "running")
@@ -158,10 +159,12 @@ def _ended(
     stopped: float | None = None,
     **options: Any,
 ) -> Obj:
-    """Adds an ended task that the task ``successor`` replaced, and returns the ended task's container.
+    """Adds a finished task as the predecessor of the task ``successor``. Returns the finished task's container.
 
-    Times are in seconds ago. Pass ``stopped`` if the container exited at that time without a Docker event, as in a
-    reboot, and the task was marked as ``ended`` only later.
+    ``created`` and ``ended`` are the task's start and end, in seconds ago.
+
+    ``stopped`` simulates a reboot. The container then exits ``stopped`` seconds ago, before Swarm notices, and no
+    Docker events are emitted.
     """
     service, slot = world.services[successor["ServiceID"]], successor["Slot"]
     options = {"node": world.machine_of(successor["NodeID"]).name, "spec": successor["Spec"], **options}

@@ -82,7 +82,11 @@ def populate(world: World) -> None:
 
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
-    """Frees the IP addresses of a task on the demo's failed node, except on the ``observe_metrics`` network."""
+    """Detaches a task from all networks except ``observe_metrics``.
+
+    The task is on the demo's failed node, ``worker-5``. That node's load balancers on the other networks are removed
+    too.
+    """
     metrics = world.find("network", "observe_metrics")["Id"]
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]
     for network, host in list(world.balancers):

@@ -23,10 +23,10 @@ _KUBERNETES = re.compile(r"\b(KUBE|CNI)-|\bkube-proxy\b")
 
 
 def bypass_steps(evidence: UrlEvidence, response: WebResponse) -> list[Step]:
-    """Returns the test steps to report if the response did not, or may not, come from the service that publishes the
-    port.
+    """Returns the steps to report in a URL test if the HTTP response may have come from the wrong server.
 
-    For example, a NAT rule may have redirected the request. Returns an empty list if there is no sign of that.
+    The right server is the service that publishes the URL's port. A NAT rule, for example, may have redirected the
+    request elsewhere. Returns an empty list if there is no sign of a wrong server.
     """
     if not evidence.is_unconfirmed:
         return []
@@ -69,20 +69,26 @@ def qualified(evidence: UrlEvidence, response: WebResponse, step: Step) -> Step:
     if not unread:
         return step
     why = f"could not capture traffic at its tasks or read the NAT rules on {evidence.snapshot.node_name(unread[0])}"
-    text = f"the response may not be from {evidence.front_name} ({why}). If it is: {fault.message[:-1]}"
+    text = f"possible cause: {fault.message} But the response may not be from {evidence.front_name}: {why}"
     advice = [f"if the response is from {evidence.front_name}, run: {fault.fix}"] if fault.fix else []
     return unknown(ROUTE, text, *fault.evidence, *advice)
 
 
 def _is_missed(evidence: UrlEvidence) -> bool:
-    """Returns whether packet captures prove that no container of the expected proxy or server got the request."""
+    """Returns whether packet captures prove that the HTTP request missed the service that publishes the URL's port.
+
+    This needs a capture in every container of that service.
+    """
     assert evidence.front is not None
     watches = (evidence.forwardings.get(one.name) for one in evidence.front.endpoints)
     return all(one is not None and one.missed for one in watches)
 
 
 def _decision(evidence: UrlEvidence, node_id: str) -> Decision | None:
-    """Evaluates a node's firewall and NAT rules for the request's first packet; ``None`` if they were not read."""
+    """Returns what a node's firewall and NAT rules do with the first packet of the tested HTTP request.
+
+    Returns ``None`` if the node's rules were not read.
+    """
     state, client, entry = evidence.node_states.get(node_id), evidence.client, evidence.entry
     if state is None:
         return None
@@ -100,7 +106,10 @@ def _decision(evidence: UrlEvidence, node_id: str) -> Decision | None:
 
 
 def _redirection(evidence: UrlEvidence) -> NetworkFault | None:
-    """Reports the first non-Docker NAT rule that diverts the request away from the published port, if there is one."""
+    """Looks for a NAT rule that diverts the tested HTTP request away from the published port.
+
+    Returns a fault that describes the first such rule, or ``None``. Docker's own rules are ignored.
+    """
     port = evidence.url.port
     for node_id in evidence.passed_nodes:
         decision = _decision(evidence, node_id)

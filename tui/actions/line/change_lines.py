@@ -108,9 +108,10 @@ def _asks_for_help(line: str) -> bool:
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
-    """Returns (index, error message) for the first invalid docker command in pasted text, or ``(0, "")``.
+    """Returns (index, error message) for the first invalid docker command in ``commands``.
 
-    Does not check the first command's arguments; the caller does that.
+    Returns ``(0, "")`` if all commands are valid. The arguments of ``commands[0]`` are not checked, because the caller
+    checks them.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):

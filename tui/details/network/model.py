@@ -234,9 +234,10 @@ def _leaf(canvas: Canvas, leaf: _Leaf, x: int, cells: int, edge: str, own: bool)
 
 
 def _spread(cells: int, sizes: Sequence[int], gap: int) -> list[tuple[int, int]]:
-    """Lays out boxes of the minimum widths ``sizes`` across ``cells`` columns and returns each (start, width).
+    """Lays out boxes side by side, and returns (start column, width) for each box.
 
-    Spare columns are shared evenly between the boxes.
+    ``cells`` is the total width available. ``sizes`` are the boxes' minimum widths. Spare columns are shared evenly
+    between the boxes.
     """
     spare = cells - sum(sizes) - gap * (len(sizes) - 1)
     out: list[tuple[int, int]] = []

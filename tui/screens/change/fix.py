@@ -197,7 +197,7 @@ class FixDialog(ConfirmDialog):
     def _root(self) -> str:
         enters = "a helper container that enters the host's namespaces and can change its files"
         if self._is_linked:
-            return f"over the relay service, in {enters}"
+            return f"in {enters}; started through dnet-tui's relay service"
         if self._method is PrivilegeMethod.HELPER:
             return f"in {enters}; it has {', '.join(CAPABILITIES)}"
         return "with sudo -n" if self._method is PrivilegeMethod.SUDO else "the login user is root"

@@ -27,9 +27,9 @@ _INTERVAL = 1.0
 
 class Present(Protocol):
     async def present(self) -> Snapshot | str:
-        """Returns the cluster's current state or, when replaying a file, the last state in that file.
+        """Returns the cluster's current state, or a message that says why it is unavailable.
 
-        If that state is unavailable, returns a message that says why.
+        If a recording was opened from a file, the last state in that file counts as the current state.
         """
 
     def follow_present(self, on_change: Callable[[], None]) -> Callable[[], None]:

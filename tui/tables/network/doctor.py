@@ -78,7 +78,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
     @property
     def unprobed(self) -> dict[str, str]:
-        """Maps the name of each node where dnet-tui could not run its network checks to the reason."""
+        """The nodes on which dnet-tui could not run its network checks, as ``{node name: reason}``."""
         return {name: one.reason for name, one in self.report.nodes.items() if one.method is None}
 
     def _history_summary(self) -> str:

@@ -107,9 +107,9 @@ class TrafficPage(ListPage):
         return traffic_rows(traffic, snapshot, of) if traffic is not None else ()
 
     def sample(self, tasks: bool) -> Traffic | None:
-        """Returns cached data on which services talk to each other, or which tasks do if ``tasks`` is true.
+        """Returns the traffic between services. With ``tasks=True``, returns the traffic between individual tasks.
 
-        The data is computed only while the page is visible.
+        The result is cached. Returns ``None`` if nothing is cached and the page is not visible.
         """
         if tasks not in self._samples and self.display and self.ctx is not None:
             cluster, ctx = self.ui.cluster, self.ctx
@@ -169,7 +169,7 @@ class TrafficPage(ListPage):
 
     @property
     def row_counts(self) -> tuple[int, int]:
-        """How many client-server pairs have traffic, as (shown after filtering, total), for the title bar."""
+        """Returns (rows that match the filter, all rows) for the title bar. Only rows with traffic are counted."""
         return sum(row.has_traffic for row in self.table.rows_shown), sum(
             row.has_traffic for row in self.table.rows_in_scope
         )
@@ -187,8 +187,8 @@ class TrafficPage(ListPage):
     def _draw(self) -> None:
         """Draws the traffic diagram.
 
-        It shows either all networks, or the busiest chain of connections through the selected service, such as proxy →
-        web → db.
+        On a large screen, the diagram shows all networks. On a small screen, it shows only the busiest chain of
+        connections through the selected service, such as proxy → web → db.
         """
         width, height = self.map.size
         if self.ctx is None or not height or self.location.scope:

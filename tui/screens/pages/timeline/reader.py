@@ -72,10 +72,10 @@ async def readings(
 
 
 def with_earlier(partial: Timeline, earlier: Timeline) -> Timeline:
-    """Merges ``partial``, a timeline for which some nodes have not responded yet, with ``earlier``, the previously
-    loaded timeline.
+    """Adds the incidents of the previously loaded timeline to a timeline that is still loading.
 
-    This keeps incidents from disappearing from the screen during a refresh.
+    ``partial`` is the new timeline, for which some nodes have not responded yet. Without the incidents from
+    ``earlier``, rows would disappear from the screen during a refresh.
     """
     known = {incident.id: incident for incident in earlier.incidents if incident.start >= partial.since}
     for incident in partial.incidents:
@@ -110,7 +110,10 @@ class TimelineReader:
 
     @property
     def now(self) -> float:
-        """The latest time that can be shown: in a replay, the end of the recording."""
+        """The latest time that the timeline can show.
+
+        This is the current time for a live cluster, and the end of the recording in a replay.
+        """
         session = self._ui.session
         return session.replay.spans[-1][1] if session.replay is not None else session.clock()
 
@@ -154,8 +157,10 @@ class TimelineReader:
     async def _wait(self, pause: float, nodes: frozenset[str], activity: object) -> None:
         """Waits until the timeline should be refreshed.
 
-        Returns as soon as a node that is not in ``nodes`` connects. Otherwise waits at least ``pause`` seconds, and
-        then until something changes in the cluster, but at most ``MAX_INTERVAL`` seconds in total.
+        A refresh is due at once if another node connects. It is due after ``pause`` seconds if anything else has
+        changed in the cluster. It is always due after ``MAX_INTERVAL`` seconds.
+
+        ``nodes`` and ``activity`` are the results of ``_connected()`` and ``_activity()`` at the last refresh.
         """
         cluster = self._ui.cluster
         if not await wait_until(cluster, lambda: bool(self._connected() - nodes), pause):
