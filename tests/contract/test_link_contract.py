@@ -1,6 +1,7 @@
 """What every ``NodeLink`` must do. To test a new type of link, add a function that opens one to ``LINKS``.
 
-The relay service needs real engines, so ``test_swarm_link_lab.py`` calls the tests that take an ``engine`` or a ``link``.
+The relay service needs real engines, so ``test_swarm_link_lab.py`` calls the tests that take an ``engine`` or a
+``link``.
 """
 
 from __future__ import annotations

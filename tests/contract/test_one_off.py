@@ -164,7 +164,7 @@ async def test_shell_in_an_image_without_sleep_is_an_error() -> None:
         b.spec("shop_worker")["TaskTemplate"]["ContainerSpec"]["Image"] = "traefik/whoami:v1"
         b.server.world.touch("service", b.server.world.find("service", "shop_worker")["ID"])
         copy = await b.plan("shop_worker")
-        with pytest.raises(NoShell, match="has no sleep"):
+        with pytest.raises(NoShell, match="has no `sleep` command"):
             await copy.start(ExecRequest(), lambda _: None)
         assert copies(b.server) == []
 

@@ -214,7 +214,9 @@ def test_the_journal_is_read_by_members_of_its_group(swarm: Lab) -> None:
     print(*allowed.summaries, sep="\n")
 
     # THEN
-    assert denied.gaps_of("three") == dict.fromkeys(("engine log", "kernel log"), "your user may not read it")
+    assert denied.gaps_of("three") == dict.fromkeys(
+        ("engine log", "kernel log"), "your user has no permission to read it"
+    )
     assert denied.only("oom-kill")["cause"] is None
     assert allowed.gaps_of("three") == {}
     killed = next(each for each in allowed.incidents if each["title"] == "hog was OOM-killed on three")
@@ -251,7 +253,7 @@ def test_a_new_leader_and_a_lost_quorum(swarm: Lab) -> None:
     assert during.only("quorum-lost")["end"] is None
     assert after.only("quorum-lost")["title"].startswith("the swarm had no leader for")
     change = next(each for each in after.incidents if each["kind"] == "leader-changed")
-    assert change["title"].endswith("became the leader, after one")
+    assert change["title"].endswith("became the leader, replacing one")
     assert started <= seconds(change["start"]) <= elected
     outages = [each for each in after.incidents if each["kind"] in ("node-lost", "engine-restarted")]
     assert {each["objects"][0]["name"] for each in outages} == {"one", "three"}

@@ -133,13 +133,13 @@ def test_without_ssh_and_logs_the_unknown_is_a_gap(night: Night) -> None:
     assert report.only("crash-loop")["effects"][0].startswith("failed at least")
     assert report.only("crash-loop")["started_earlier"]
     assert report.gaps_of("worker1") == {"engine": "not reached: no SSH key or agent"}
-    assert report.gaps_of("manager1")["engine log"] == "your user may not read it"
+    assert report.gaps_of("manager1")["engine log"] == "your user has no permission to read it"
     assert "task history" in report.gaps_of("queue")
 
 
 def test_logs_are_read_with_sudo_only_if_the_settings_allow_it(night: Night) -> None:
     # GIVEN a user who may use sudo on all nodes
-    assert night.timeline(user="admin").gaps_of("worker1")["engine log"] == "your user may not read it"
+    assert night.timeline(user="admin").gaps_of("worker1")["engine log"] == "your user has no permission to read it"
 
     # WHEN the settings allow it
     night.lab.manager.run("mkdir", "-p", "/home/admin/.config/dnet-tui")

@@ -71,7 +71,7 @@ class Trial:
         outcome = await changer.submit(prepared, override=True, on_waiting=self._watch)
         self.cluster.watch(CONTAINERS)
         done = outcome.state is OutcomeState.DONE
-        if "Stopped there" in outcome.message:
+        if "The remaining services were not changed" in outcome.message:
             self.halted += 1
             done, sent = True, prepared.compiled.writes[: len(outcome.done)]
             self.effects = effects = [

@@ -1,4 +1,4 @@
-"""What the tests of the relay service share: a swarm without SSH keys, firewalls, an inventory, and dnet-tui as a user."""
+"""Shared by the relay service tests: a swarm without SSH keys, firewalls, an inventory, and dnet-tui as a user."""
 
 from __future__ import annotations
 

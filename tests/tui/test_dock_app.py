@@ -77,7 +77,7 @@ async def test_focus_shows_without_colour() -> None:
 
     async with docked((80, 24), mark="production") as s:
         await open_shell(s)
-        await s.see("^] leaves ━━")
+        await s.see("^] to leave ━━")
         (rule,) = heavy_rules()
         assert "PRODUCTION" in rule
         await s.pilot.press(PREFIX, "escape")

@@ -142,8 +142,8 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
         text = await fake.shows(pilot, CONSENT)
         for words in (
             "worker-1 and worker-2: no SSH key or agent",
-            "worker-3: SSH is still being tried",
-            "with root rights on worker-1 and worker-2, also on nodes that join or become available later",
+            "worker-3: still trying SSH",
+            "with root rights on worker-1 and worker-2 and on nodes that join or become available later",
             "bypasses their SSH rules and login records",
             "Metrics and network tests may run root helper containers on any node.",
             "Pulls nothing.",
@@ -154,7 +154,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
         # WHEN another node fails under the user's finger THEN the consent does not grow
         fake.set("n3", LinkState.DENIED, obstacle=NO_KEY)
         await pilot.press("y")
-        await fake.shows(pilot, "Connecting to worker-1", "swarm, starting")
+        await fake.shows(pilot, "Connecting to worker-1", "relay, starting")
         assert [plan.node_id for plan in fake.started] == ["n1", "n2"]
         assert not fake.shells
         fake.up("n1")
@@ -242,7 +242,7 @@ async def test_300_nodes_leave_the_consent_on_screen_and_can_all_be_read() -> No
     async with fake.running() as pilot:
         await pilot.press("A")
         text = await fake.shows(pilot, f"{TITLE} 300 nodes", CONSENT)
-        assert "May pull web:1 on worker-2, and move its tag." in text
+        assert "May pull web:1 on worker-2; the local tag may then point to a newer image." in text
         assert "worker-3: is drained. Make it active." in text
         await pilot.press("end")
         await fake.shows(pilot, "worker-99")
@@ -315,7 +315,7 @@ async def test_the_dialog_names_the_image_for_later_nodes_and_an_unwritable_jour
     async with fake.running() as pilot:
         await pilot.press("x")
         screen = await fake.shows(pilot, CONSENT)
-        assert "Later nodes may pull small:1." in screen
+        assert "Nodes added later may pull small:1." in screen
         assert "the journal cannot be written" in screen
 
 
@@ -471,7 +471,7 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         await fake.shows(pilot, "worker-1  not connected: no SSH key or agent", "A connect")
         fake.up("n1", Route.OVERLAY)
         await pilot.press("2")
-        await fake.shows(pilot, "swarm, overlay", "no SSH key or agent", "link 1", "D end")
+        await fake.shows(pilot, "relay, overlay", "no SSH key or agent", "relay 1", "D stop")
         # AND the details tell a colleague's link from this one
         relays = [
             RelayService(id=run, name=name, run=run, node_id="n1", user=run)
@@ -481,7 +481,8 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         fake.app.workspace.go(Location("describe", (Key(Kind.NODE, "n1"),)))
         await fake.shows(pilot, "Connection")
         await pilot.press("j", "j", "j", "j")
-        assert "link of me" not in await fake.shows(pilot, "relay-n1", "web:1, borrowed", world.NEW, "link of ann")
+        text = await fake.shows(pilot, "relay-n1", "web:1, reused from the node", world.NEW, "started by ann")
+        assert "started by me" not in text
         await pilot.press("2", "D")
         assert "has ended" not in await fake.shows(pilot, "ending the relay service")
         fake.ending.set()
@@ -496,7 +497,7 @@ async def test_demo_reaches_its_node_after_a_yes() -> None:
         await pilot.press("A")
         await until(pilot, app, CONSENT, "simulated")
         await pilot.press("y")
-        await until(pilot, app, "● swarm")
+        await until(pilot, app, "● relay")
         await pilot.press("D")
         await until(pilot, app, f"{TITLE} 1 node")
 

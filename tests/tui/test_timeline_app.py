@@ -68,7 +68,7 @@ async def test_it_fills_in_and_enter_leads_to_the_evidence_and_the_replay(histor
         # WHEN an incident is opened THEN each line of its evidence can be replayed
         await pilot.press("G", "enter")
         await until(pilot, shows(app, "Kernel panic"))
-        for text in ("the kernel panicked", "7 tasks moved", "same time  shop_web was deployed"):
+        for text in ("the kernel panicked", "7 tasks moved", "concurrent shop_web was deployed"):
             assert text in screen_text(app)
         await pilot.press("down", "enter")
         assert history.replays.pop() == (REBOOT.start + 14, WORKER)
@@ -239,7 +239,7 @@ async def test_filtered_events_still_say_what_is_missing() -> None:
         assert "incomplete" not in screen_text(app)
         await pilot.press("slash", *"type=container", "enter")
         cluster_of(app).emit(Event.marker(EventSource.GAP, NOW - 420, "", "earlier events are lost"))
-        await until(pilot, shows(app, "are incomplete; :timeline"))
+        await until(pilot, shows(app, "are incomplete; see :timeline"))
 
 
 async def test_the_demo_night_is_replayed_from_the_timeline_and_shown_in_the_replay() -> None:

@@ -235,4 +235,4 @@ def test_start_is_requested_until_all_its_nodes_are_reached(tmp_path: Path) -> N
         assert journal.tail()[0].outcome == outcome
     start, _ = journal.tail()
     assert start.partial
-    assert "before it reached w2." in start.detail
+    assert "before dnet-tui could connect to w2." in start.detail

@@ -49,7 +49,7 @@ class DockWalk:
 
     def in_shell(self, title: str) -> str:
         """Waits until the footer and the heavy title say that a shell has the keyboard."""
-        self.see(rf"━━ {title} .*\^\] leaves ━━")
+        self.see(rf"━━ {title} .*\^\] to leave ━━")
         return self.app.wait("IN SHELL")
 
     def enter_line(self, text: str) -> None:

@@ -60,7 +60,7 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         assert "dnet-tui-relay" not in app.listed()
         # AND the Nodes view shows the link, and a node shell is root's
         app.answer("2")
-        app.until(lambda screen: len(re.findall(r"worker\d .*● swarm", screen)) == 2, "both workers on the link")
+        app.until(lambda screen: len(re.findall(r"worker\d .*● relay", screen)) == 2, "both workers on the link")
         app.keys("j", "s")
         app.wait("exit or ctrl+] to return")
         app.type("echo $(id -un)@$(hostname)")
@@ -87,9 +87,9 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         assert "relay" not in manager.docker("service", "ls")
         app.wait("SSH does not reach 2 nodes")
         # AND Events and the journal tell of it
-        for view in ("events", "journal"):
+        for view, words in (("events", "relay service"), ("journal", "Relay service")):
             app.keys(":")
             app.type(view)
             app.keys("Enter")
             app.wait(f"━━ {view.title()}")
-            app.until(lambda _: "relay service" in app.listed(), f"the link in {view}")
+            app.until(lambda _, words=words: words in app.listed(), f"the relay service in {view}")

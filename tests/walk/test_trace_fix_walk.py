@@ -135,7 +135,7 @@ def test_plan_of_an_nftables_fix_shows_the_rule(shop: Lab) -> None:
             _open_trace(screen, "db:80")
             screen.wait("vxlan-blocked")
             screen.keys("f")
-            print(screen.wait("Checks that the handle"))
+            print(screen.wait("Checks that the nftables handle"))
             screen.answer("y")
             screen.wait("The fix ran on worker1: exit code 0.")
             screen.wait(" reachable")

@@ -341,7 +341,7 @@ def test_tcp_router_that_takes_the_port_of_http(edge: Lab) -> None:
 
             report = dnet_json(edge, "trace", "http://shop.lab.test:8100/")
 
-            assert report["message"].startswith("The TCP router db on db takes all connections"), report
+            assert report["message"].startswith("The TCP router db on db takes all non-TLS connections"), report
             assert_fix_works(edge, report, "shop", port=8100)
         finally:
             edge.manager.docker("service", "rm", "db")

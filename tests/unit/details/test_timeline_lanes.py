@@ -66,7 +66,7 @@ def test_each_state_has_its_own_shape_and_the_worst_lanes_come_first() -> None:
         ("idle", " " * 40 + "-" * 20),
     ]
     assert [plain(row) for row in legend(76, True)] == [
-        "x error ! warning ~ change = lasting + affected # down . partial ? unknown"
+        "x error ! warning ~ change = duration + affected # down . partial ? unknown"
     ]
 
 

@@ -263,4 +263,4 @@ async def test_unfinished_port_tests_are_neither_passed_nor_failed():
     assert "gossip and manager ports" not in report.passed
     assert "gossip peer lists" not in report.passed
     assert {FaultCause.VXLAN_BLOCKED, FaultCause.ENGINE_HUNG}.isdisjoint(fault.cause for fault in report.faults)
-    assert report.nodes["worker-2"].problem == "one-shot tasks did not finish its port tests"
+    assert report.nodes["worker-2"].problem == "the temporary diagnostic tasks did not finish the port tests"

@@ -197,7 +197,7 @@ def test_a_fix_names_the_subnet_of_a_client_container_and_the_published_port_of_
     assert "-s 10.0.0.1 -m conntrack --ctstate DNAT --ctorigdstport 8080 -j" in decide(rules, WEB).fix
     routed = decide(rules, replace(WEB, destination="172.17.0.2"))
     assert "-s 10.0.0.1 -d 172.17.0.2 --dport 8080" in routed.fix
-    assert "fixed address" in routed.note
+    assert "static IP" in routed.note
 
 
 def test_a_list_of_single_containers_is_not_widened() -> None:

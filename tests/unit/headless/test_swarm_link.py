@@ -123,7 +123,7 @@ async def test_start_and_failed_end_are_reported(line: str, announced: bool, cap
     policy.record(RelayRecord("end", ("w1", "w2"), "No response."))
     out, err = capfd.readouterr()
     assert (out, "starting the relay service on w1 and w2: a temporary service" in err) == ("", announced)
-    assert err.endswith("dnet-tui: the relay service may have left something: No response.\n")
+    assert err.endswith("dnet-tui: the relay service may not have been fully removed: No response.\n")
     assert [e.outcome for e in Journal(Path(folders.state(), "journal.jsonl")).tail()] == ["failing", "unknown"]
 
 

@@ -170,7 +170,7 @@ async def test_engine_that_gave_up_needs_an_abort(tmp_path: Path) -> None:
         assert "its engine has stopped trying" in page
         assert "Engine: context deadline exceeded" in page
         assert "docker swarm leave --force on slow" in page
-        assert "by itself" not in page
+        assert "joins once the port is open" not in page
         assert not s.queue.pending
         # WHEN the attempt is aborted THEN it ends
         s.queue.abort(id)

@@ -154,7 +154,7 @@ async def test_the_overlay_does_not_wait_for_a_stalled_host_network():
         assert (w.relay("worker-2").route, w.stalled) == (Route.OVERLAY, {})
 
 
-@pytest.mark.parametrize("failure", [RouteFailed(), RelayFailed("could not run the task")])
+@pytest.mark.parametrize("failure", [RouteFailed(), RelayFailed("could not run the relay task")])
 async def test_a_stalled_host_network_may_still_win(failure):
     async with world() as w:
         w.stalled[Route.HOST], w.failures[Route.OVERLAY] = asyncio.Event(), failure
@@ -231,7 +231,7 @@ def test_consent_survives_a_reboot_and_a_second_yes_but_does_not_widen():
     assert image(RelayPlan("later", "small:1", may_pull=True)) == "small:1"
     assert image(RelayPlan("later", "other:1", may_pull=True)) == ""
     consent = consent.adding([RelayPlan("tagged", "web:1", may_pull=True)], [])
-    assert image(RelayPlan("tagged", problem="has no image to borrow")) == "web:1"  # its service was removed
+    assert image(RelayPlan("tagged", problem="has no image for the relay")) == "web:1"  # its service was removed
     consent = consent.adding([RelayPlan("b", "x@sha256:1")], ["a", "b", "c", "later"])
     assert [consent.covers(id) for id in ("a", "b", "c", "later")] == [True, True, False, True]
 

@@ -74,7 +74,7 @@ def test_a_task_failure_names_its_cause():
     assert task_failure(task("a", "rejected", error=remap), "").lasting
     assert "Free" in task_failure(task("a", "rejected", error="mkdir /x: no space left on device"), "").hint
     assert "bad option" in str(task_failure(task("a", "failed", exit_code=1), "bad option"))
-    assert task_failure(task("a", "assigned", desired_state="shutdown"), "").reason == "lost its task"
+    assert task_failure(task("a", "assigned", desired_state="shutdown"), "").reason == "stopped the relay task"
 
 
 @pytest.mark.parametrize(

@@ -44,7 +44,7 @@ class RelayRun:
         ]
 
 
-@pytest.mark.parametrize(("code", "message"), [(1, "ended: the disk is full"), (one_shot.NO_PYTHON, "no Python 3")])
+@pytest.mark.parametrize(("code", "message"), [(1, "exited: the disk is full"), (one_shot.NO_PYTHON, "no Python 3")])
 async def test_output_comes_once_and_in_order_and_ends_with_the_cause(code, message):
     run, output = RelayRun(["1 Yg==", "0 YQ==", "0 YQ==", "1 !", "1 Yg==", "the disk is full"], code), bytearray()
 

@@ -173,7 +173,7 @@ async def test_a_passphrase_and_an_outage_are_no_obstacles(tmp_path: Path, engin
 @pytest.mark.parametrize(
     ("accepted", "host_key", "sudo", "reason", "fix"),
     [
-        ("other", "host", False, "login as ops rejected", "another user than ops"),
+        ("other", "host", False, "login as ops rejected", "a user other than ops"),
         ("id", "old", False, "host key has changed", "ssh-keygen -R NODE"),
         ("id", "host", False, "no access to Docker's socket", "ssh_sudo = true"),
         ("id", "host", True, "sudo needs a password", "sudo usermod -aG docker ops"),

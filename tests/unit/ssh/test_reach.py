@@ -138,7 +138,7 @@ def test_unresponsive_node_is_dimmed_with_data_age() -> None:
     ctx, location = world.context(), Location("containers", (Key(Kind.NODE, "n8"),))
     (row,) = unconnected_rows(ctx, location, Kind.CONTAINER, 140)
     # THEN the row says since when, and what is dimmed
-    assert "no response for 6 min. Its 1 container, as of" in plain(row)
+    assert "no response for 6 min. Its 1 container is shown as of" in plain(row)
     assert plain(row).endswith("t retry now")
     # AND its container is faint, without metrics
     spec = TABLES["containers"]

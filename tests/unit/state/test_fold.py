@@ -364,7 +364,7 @@ def test_failure_and_replacement_events_are_ordered() -> None:
     assert [(e.time, e.name, e.action, e.severity, e.text) for e in events] == [
         (6.0, "web.1", "failed", "err", "task: non-zero exit (126)"),
         (7.0, "web.1", "created", "chg", "web:2"),
-        (8.0, "web.1", "running", "ok", "moved from worker-5 to b"),
+        (8.0, "web.1", "running", "ok", "moved from worker-5 to worker-2"),
     ]
     assert {e.source for e in events} == {EventSource.DERIVED}
 

@@ -1,4 +1,4 @@
-"""The objects of a relay service stay out of lists and plans, and the event log has one line for its start and its end."""
+"""A relay service's objects stay out of lists and plans, and the event log has one line each for its start and end."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def test_relays_follow_events_and_ignore_late_responses() -> None:
     assert not fold(removed.snapshot, [Listing(Kind.SERVICE, [RELAY], NOW + 6)]).snapshot.relays
 
     start, end = created.events[0], removed.events[0]
-    assert (start.severity, event_text(start, created.snapshot)) == ("ok", "a service of a relay service")
+    assert (start.severity, event_text(start, created.snapshot)) == ("ok", "dnet-tui's relay service")
     assert event_text(start, fetched.snapshot) == "relay service to w1 started by ops"
     assert (end.severity, event_text(end, removed.snapshot)) == ("", "relay service to w1 ended (started by ops)")
     assert event_text(start, removed.snapshot) == "relay service to w1 started by ops"
@@ -109,8 +109,8 @@ def test_a_link_starts_and_ends_once_whatever_routes_it_tries(steps: str) -> Non
     first, *between, last = (event_text(one, snapshot) for one in log)
     assert (first, last) == ("relay service to w1 started by ops", "relay service to w1 ended (started by ops)")
     assert sorted(between) == [
-        "another service for the relay service to w1",
-        "unused service of the relay service to w1",
+        "relay service to w1: extra instance created",
+        "relay service to w1: unused instance removed",
     ]
 
 
@@ -173,13 +173,14 @@ def test_a_survey_does_not_offer_the_link_for_pruning() -> None:
 def test_plans_allow_for_the_link() -> None:
     snapshot = linked()
     assert free_subnets(used_subnets(snapshot), [("10.0.0.0/8", 24)], 1) == ("10.0.4.0/24",)
-    assert ("link", "the relay service to w1 ends") in drain([snapshot.nodes["w1"]], snapshot).facts()
-    assert "link" not in dict(drain([snapshot.nodes["w2"]], snapshot).facts())
+    fact = ("relay", "dnet-tui loses access to w1: its relay task stops")
+    assert fact in drain([snapshot.nodes["w1"]], snapshot).facts()
+    assert "relay" not in dict(drain([snapshot.nodes["w2"]], snapshot).facts())
     assert all(effect.kind != "container" for effect in swarm.left([{"Id": "c1", "Labels": LABELS}], snapshot))
 
 
 @pytest.mark.parametrize(
-    ("node_id", "refused"), [("mgr", {"old:1": "is used by the relay service (:unlink ends it)"}), ("w1", {})]
+    ("node_id", "refused"), [("mgr", {"old:1": "is used by dnet-tui's relay service (:unlink removes it)"}), ("w1", {})]
 )
 def test_a_borrowed_image_is_in_use_on_its_node(node_id: str, refused: dict[str, str]) -> None:
     image = Image(image_id="sha256:9", node_id="mgr", tags=("old:1",), digests=(f"old@{DIGEST}",))

@@ -342,7 +342,7 @@ def test_a_leader_change_is_named_but_a_follower_that_rejoins_is_none() -> None:
 
     timeline = fold(nodes=nodes, manager=node(engine=won), worker=node(engine=rejoined))
 
-    assert summaries(timeline) == [(2002, "manager became the leader, after worker")]
+    assert summaries(timeline) == [(2002, "manager became the leader, replacing worker")]
 
 
 def test_one_managers_log_does_not_prove_a_lost_quorum() -> None:
@@ -493,8 +493,8 @@ def test_a_leader_that_was_cut_off_is_one_change_and_one_outage() -> None:
     won = {2010: 'msg="raft.node: b lost leader a at term 4"', 2013: 'msg="raft.node: b elected leader b at term 5"'}
 
     assert summaries(fold(nodes=nodes, manager=node(engine=cut_off), worker=node(engine=won))) == [
-        (2000, "manager had no leader for at least 41 s: it did not reach the other managers"),
-        (2013, "worker became the leader, after manager"),
+        (2000, "manager had no leader for at least 41 s: it could not reach the other managers"),
+        (2013, "worker became the leader, replacing manager"),
     ]
 
 

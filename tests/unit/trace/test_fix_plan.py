@@ -48,9 +48,9 @@ def test_placeholder_has_to_be_replaced(fix: str, word: str) -> None:
     [
         ("", "", "no command"),
         ("docker swarm leave; docker swarm join --token TOKEN MANAGER:2377", "worker-1", "TOKEN and MANAGER"),
-        ("ufw allow 4789/udp", "each of them", "not for one known node"),
-        ("ufw allow 4789/udp", "removed-node", "not for one known node"),
-        ("ufw allow 4789/udp", "", "on which node"),
+        ("ufw allow 4789/udp", "each of them", "not a single known node"),
+        ("ufw allow 4789/udp", "removed-node", "not a single known node"),
+        ("ufw allow 4789/udp", "", "the node for this fix is not known"),
         ("ufw allow 'x", "worker-1", "not a complete shell command"),
     ],
 )

@@ -74,7 +74,7 @@ async def test_a_failed_dependency_stops_the_deploy_and_rolls_it_back(shop):
     shop.write({"db": BROKEN, "web": web | {"image": "httpd"}, "new": {}})
     result = await shop.apply(await shop.plan(f"{DEPLOY} --prune --rollback-on-failure"))
     assert result.status == "failing"
-    assert "Stopped there; not changed: s_web. s rolled back to revision 1" in result.text
+    assert "The remaining services were not changed: s_web. s rolled back to revision 1" in result.text
     assert await shop.history() == [
         (1, "deployed", "deploy"),
         (2, "failed", "deploy"),
@@ -92,7 +92,7 @@ async def test_failed_deploys_do_not_push_out_the_revision_that_worked(shop, mon
     for number in range(2):
         shop.write({"web": {}, "new": {"image": f"broken:{number}"}})
         result = await shop.apply(await shop.plan())
-        assert result.text.endswith("To go back, run dnet-tui rollback s 1.")
+        assert result.text.endswith("To roll back, run dnet-tui rollback s 1.")
     assert [number for number, *_ in await shop.history()] == [1, 3]
     assert (await shop.state()).default_target().number == 1
 

@@ -60,7 +60,7 @@ async def test_versions_that_no_kept_revision_needs_are_removed(shop, monkeypatc
     for number in range(1, 5):
         write(shop, str(number))
         plan = await shop.send()
-    assert ("removes", "secret s_pw, which no kept revision needs") in plan.facts
+    assert ("removes", "secret s_pw, which no service or saved revision uses") in plan.facts
     assert {effect.risk_level.name for step in plan.compiled.housekeeping for effect in step.effects} == {"NONE"}
     assert [number for number, *_ in await shop.history()] == [2, 3, 4]
     assert (shop.names("secret"), shop.names("config")) == (["s_pw_v2", "s_pw_v3", "s_pw_v4"], ["s_page"])
@@ -80,7 +80,7 @@ async def test_a_rotation_by_hand_is_kept_until_the_file_changes(shop, has_revis
     for version in "12":
         write(shop, environment={"V": version})
         plan = await shop.send()
-        assert "was rotated by hand to s_pw_2026. That is kept" in " ".join(plan.cautions)
+        assert "was rotated by hand to s_pw_2026. This deploy keeps the rotation" in " ".join(plan.cautions)
         assert "s_pw_2026" in shop.mounted("web")
     assert "replaces it with s_pw," in " ".join((await shop.plan(f"{DEPLOY} --reset-rotated")).plan.cautions)
     write(shop, "two", environment={"V": "2"})
@@ -98,7 +98,7 @@ async def test_a_new_or_renamed_service_gets_the_version_that_was_rotated_by_han
     await rotate_by_hand(shop)
     shop.write({"app": {"secrets": ["pw"]}}, secrets={"pw": {"file": "pw"}})
     plan = await shop.send(f"{DEPLOY} --prune")
-    assert "s_pw of s_app was rotated by hand to s_pw_2026. That is kept" in " ".join(plan.cautions)
+    assert "s_pw of s_app was rotated by hand to s_pw_2026. This deploy keeps the rotation" in " ".join(plan.cautions)
     assert shop.mounted("app") == ["s_pw_2026"]
     assert not (await shop.plan()).changes
 
@@ -110,7 +110,7 @@ async def test_a_rotation_by_hand_is_kept_after_the_old_version_was_removed(shop
     await shop.send("docker secret rm s_pw")
     for version in "12":
         write(shop, environment={"V": version})
-        assert "That is kept" in " ".join((await shop.send()).cautions)
+        assert "This deploy keeps the rotation" in " ".join((await shop.send()).cautions)
         assert "s_pw_2026" in shop.mounted("web")
     await shop.send(f"{DEPLOY} --reset-rotated")
     assert "s_pw" in shop.mounted("web")
@@ -124,7 +124,7 @@ async def test_a_rotation_by_hand_outlasts_a_deploy_that_did_not_reach_its_servi
     prepared = await shop.plan()
     await Interruption(shop.harness, monkeypatch, 2, arrives=False).kill(shop.apply(prepared))
     write(shop)
-    assert "That is kept" in " ".join((await shop.send()).cautions)
+    assert "This deploy keeps the rotation" in " ".join((await shop.send()).cautions)
     assert "s_pw_2026" in shop.mounted("web")
 
 
