@@ -1,7 +1,7 @@
-"""Fetches fresh network data from all connected nodes before a network prune, removal or connect.
+"""Fetches fresh network data from all connected nodes before ``docker network prune``, ``rm`` or ``connect``.
 
-The lists on screen may be seconds old, so they could miss a container that has just joined a network. Nodes that cannot
-be queried are reported with the reason.
+The lists on screen may be seconds old, so they could miss a container that has just joined a network. If a node cannot
+be queried, the result says why.
 """
 
 from __future__ import annotations
@@ -148,8 +148,8 @@ def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Val
 def _add(networks: dict[str, Network], network: Network, is_primary: bool) -> None:
     """Merges one node's view of a network into ``networks``, combining the endpoints that all nodes report.
 
-    ``is_primary`` is true for the node that dnet-tui is connected to. If nodes disagree about a network's settings,
-    that node wins.
+    ``is_primary`` is true if the view comes from the engine that dnet-tui was started on. If nodes disagree about a
+    network's settings, that engine's settings are used.
     """
     before = networks.get(network.id)
     if before is None:

@@ -55,7 +55,10 @@ def udp_ports(data_port: int) -> tuple[str, ...]:
 
 
 def split_port(name: str) -> tuple[int, str]:
-    """Splits a string such as ``7946 tcp`` into port number and protocol. Returns ``(0, "")`` for ``ESP``."""
+    """Splits a string such as ``7946 tcp`` into port number and protocol.
+
+    Returns ``(0, "")`` for a protocol that has no port, such as ``ESP``.
+    """
     number, _, protocol = name.partition(" ")
     return int(number) if protocol else 0, protocol
 
@@ -63,8 +66,10 @@ def split_port(name: str) -> tuple[int, str]:
 class PortTester:
     """Runs port tests from one machine. Its methods raise ``BackendError`` if the machine cannot run the test.
 
-    ``request`` is a function that sends a request to dnet-tui's test script on that machine, and returns the response
-    or ``None``. If the script could not be started, omit ``request`` and pass the reason as ``problem``.
+    The tests are done by a script that dnet-tui has started on the machine. ``request`` is a function that sends a
+    request to that script. It returns the response, or ``None`` if none arrives.
+
+    If the script could not be started, omit ``request`` and pass the reason as ``problem``.
     """
 
     def __init__(self, request: Callable[..., Awaitable[Any]] | None = None, problem: str = "") -> None:
@@ -91,7 +96,10 @@ class PortTester:
 
 
 def is_data_port(port: str) -> bool:
-    """Returns whether a swarm port carries overlay traffic, which ``--data-path-addr`` moves to another address."""
+    """Returns whether a swarm port carries overlay network traffic (VXLAN or ESP).
+
+    That traffic goes to a node's ``--data-path-addr``, if the node has one.
+    """
     return not port.endswith("tcp") and port != GOSSIP_UDP
 
 
@@ -105,15 +113,18 @@ async def run_checks(
     slow: bool = False,
     data_addresses: Mapping[str, str] | None = None,
 ) -> tuple[dict[PortCheck, str], dict[PortCheck, str]]:
-    """Tests ports between nodes concurrently. Each check is (source node, target node, port), with a port such as
-    ``7946 udp``.
+    """Tests ports between nodes concurrently. Never raises ``BackendError``.
 
-    Returns two dicts: the result of each check, and the reason for each check that could not run. A result is ``ok``,
-    ``lost``, ``filtered`` (the packet reached the target's interface but not its sockets), ``refused``, or a kernel
-    error. With ``retry``, each packet is sent three times. Never raises ``BackendError``.
+    Each check is (source node, target node, port), with a port such as ``7946 udp``.
 
-    Set ``slow`` if requests may take seconds to reach the nodes. A packet then counts as lost only if the target is
-    known to have still been capturing after the packet was sent.
+    Returns two dicts, both keyed by check. The first holds the results: ``ok``, ``lost``, ``filtered``, ``refused`` or
+    a kernel error. ``filtered`` means that the packet reached the target's interface but not its sockets. The second
+    dict says why a check could not run.
+
+    If ``retry`` is set, each packet is sent three times.
+
+    Set ``slow`` if requests may take seconds to reach the nodes. The target could then stop capturing before the source
+    has sent its packet. With ``slow``, a packet counts as lost only if the capture is known to have lasted long enough.
     """
     marker, results, sent_at = f"dnet{secrets.token_hex(4)}", dict[PortCheck, str](), dict[str, float]()
     unsent: dict[PortCheck, str] = {}

@@ -66,9 +66,9 @@ def save_node(path: Path, name: str, values: Mapping[str, str | int | bool]) -> 
 
 
 def mute_alarm(path: Path, rule: str, name: str) -> None:
-    """Mutes an alarm rule for the object ``name``, by adding it to ``off`` in the file's ``[alarms.RULE]`` table.
+    """Mutes an alarm rule for one object, such as a service. Raises ``ConfigWriteError`` on failure.
 
-    Raises ``ConfigWriteError``.
+    Adds the object's name to the ``off`` list in the configuration file's ``[alarms.RULE]`` table.
     """
 
     def edit(alarms: Any) -> None:
@@ -111,10 +111,10 @@ def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
 
 
 def _replace(real: Path, text: str, display_path: Path) -> None:
-    """Atomically writes ``text`` to the file ``real``, a path whose symlinks are already resolved.
+    """Atomically replaces a file's content with ``text``.
 
-    An existing file keeps its permissions, and a new one gets ``0600``. On failure, raises a ``ConfigWriteError`` that
-    names ``display_path``.
+    ``real`` is the file's path, with symlinks already resolved. An existing file keeps its permissions, and a new one
+    gets ``0600``. On failure, raises a ``ConfigWriteError`` that names ``display_path``.
     """
     try:
         real.parent.mkdir(parents=True, exist_ok=True, mode=0o700)

@@ -44,7 +44,10 @@ def capability(text: str) -> str:
 
 
 def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
-    """Yields errors and warnings for flag values that the engine would reject or could not run."""
+    """Checks a docker command's flag values, and yields errors and warnings.
+
+    It reports values that the engine would reject, and values that would stop tasks from starting.
+    """
     yield from _versions(options, table, api_version)
     yield from _choices(options, table)
     yield from _ranges(options, table)
@@ -69,7 +72,10 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
 def check_api_version(
     feature: str, since: str, api_version: str, flag: str, suggestion: str = "leave it out"
 ) -> Iterator[Diagnostic]:
-    """Yields the docker CLI's error if ``feature`` needs API version ``since`` and the engine is older."""
+    """Yields an error if the engine's API is too old for ``feature``. The error is worded like the docker CLI's.
+
+    ``since`` is the first API version that supports the feature. ``api_version`` is the engine's version.
+    """
     if requires_newer_api(since, api_version):
         message = f'"{feature}" requires API version {since}, but the Docker daemon API version is {api_version}'
         yield error(message, flag, f"{suggestion}, or use a newer engine")
@@ -78,8 +84,8 @@ def check_api_version(
 def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
     """Reports flags that need a newer API version than the engine has.
 
-    This includes flags that the docker CLI sends without checking the version, and that an older engine silently
-    ignores.
+    The docker CLI skips this check for some flags, and an older engine then silently ignores them. Those flags are
+    reported too.
     """
     for name in options:
         for since in (table[name].since, table[name].real_since):
@@ -133,9 +139,17 @@ def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
         elif name.endswith("-max-failure-ratio") and not 0 <= value <= 1:
             yield error(f"{plain} must be between 0 and 1", name, "such as 0.25")
         elif name == "health-retries" and value < 0:
-            yield error("Retries in healthcheck cannot be negative", name, "use 1 or more, or 0 for the image's value")
+            yield error(
+                "Retries in healthcheck cannot be negative",
+                name,
+                "use 1 or more, or 0 to keep the image's HEALTHCHECK setting",
+            )
         elif name.startswith("health-") and name != "health-retries" and 0 < value < 1e6:
-            yield error(f"{plain} cannot be less than 1ms", name, "use 1ms or more, or 0 for the image's value")
+            yield error(
+                f"{plain} cannot be less than 1ms",
+                name,
+                "use 1ms or more, or 0 to keep the image's HEALTHCHECK setting",
+            )
         elif name in _DURATION_FLAGS and value < 0:
             yield error(f"{plain} cannot be negative", name, "use 0s or more")
         elif name == "limit-pids" and value < 0:

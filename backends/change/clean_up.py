@@ -72,7 +72,10 @@ async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
 
 
 def prunable(objects: Sequence[Image | Volume], snapshot: Snapshot) -> list[Image | Volume]:
-    """Returns the images or volumes that a prune with ``--all`` would select. Raises ``BadCommand``."""
+    """Returns the images and volumes in ``objects`` that a prune with ``--all`` would remove.
+
+    Raises ``BadCommand`` if the ``pruneFilters`` in docker's ``config.json`` are invalid or cannot be evaluated.
+    """
     chosen: set[str] = set()
     for node_id in {obj.node_id for obj in objects if isinstance(obj, Image)}:
         chosen |= _prunable_images(seen_from(snapshot, node_id))

@@ -1,4 +1,4 @@
-"""Works out a docker command's API calls, warnings and predicted effects, without sending anything.
+"""Works out a docker command's API calls, warnings and predicted effects, without changing anything.
 
 The result, a ``Plan``, is shown to the user for confirmation.
 """
@@ -47,7 +47,10 @@ class ConfirmationLevel(IntEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan(PlanSummary):
-    """The preview of a docker command that the user confirms: what it will do, and the API calls that will be sent."""
+    """Describes what a docker command will do, and which API calls it will send.
+
+    The user sees this preview before confirming the command.
+    """
 
     request: Request
     command: str
@@ -62,7 +65,10 @@ class Plan(PlanSummary):
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """The sentences that describe what the docker command will do, followed by one for each changed setting."""
+        """The sentences that describe what the docker command will do.
+
+        Each changed setting adds a sentence at the end.
+        """
         of_services = (f"{service.name} {value.message}" for service in self.services for value in service.values)
         return (*self.main, *(value.message for value in self.values), *of_services)
 
@@ -86,15 +92,19 @@ class Plan(PlanSummary):
 
     @property
     def confirmation_text(self) -> str:
-        """What the user must type to confirm a dangerous command, such as ``web`` for ``docker service rm web``."""
+        """The text that the user must type to confirm a dangerous command.
+
+        It is the name of the affected object, such as ``web``. If the command does not name exactly one object, it is
+        the last word of the subcommand, such as ``rm``.
+        """
         names = self.request.subjects
         return names[0] if len(names) == 1 else verb_of(self.request).words[-1]
 
     @property
     def fatal(self) -> bool:
-        """True if the swarm would lose its quorum because of the command.
+        """True if the command would make the swarm lose its quorum.
 
-        The user must then type ``confirmation_text`` to run it anyway.
+        To run such a command anyway, the user must type ``self.confirmation_text``.
         """
         return self.refusal is not None
 
@@ -107,7 +117,7 @@ class Plan(PlanSummary):
     def effects(self) -> tuple[PredictedEffect, ...]:
         """What the docker command is predicted to create, stop or remove.
 
-        Empty if the plan was built without querying the engine, since the prediction needs those queries.
+        Empty if the plan was built from cached data alone, because a prediction requires querying the engine.
         """
         return self.compiled.effects if self.compiled is not None else ()
 
@@ -183,10 +193,10 @@ async def plan(
 
 
 async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None) -> Plan:
-    """Builds the plan for a docker command: the preview that the user sees before confirming it.
+    """Builds the preview that the user sees before confirming a docker command.
 
-    ``compiled`` holds the command's API calls. Their effects are predicted with read-only queries. Raises
-    ``BackendError``.
+    ``compiled`` holds the command's API calls. The engine is queried to predict what those calls would do. Raises
+    ``BackendError`` if a query fails.
     """
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
     return preview(compiled.request, inspector.snapshot, compiled, env=env)
@@ -240,10 +250,10 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """Corrects a command's undo information for predicted effects that cannot be reverted.
+    """Adjusts ``undo``, the way to revert a docker command, if some of the command's effects are irreversible.
 
-    For example, there is no undo if a container is removed, and a note is added if the data in anonymous volumes is
-    lost.
+    If the command removes a container, the result offers no undo command. If data in anonymous volumes is lost, the
+    result carries a note about the loss.
     """
     if effects and all(effect.missing for effect in effects):
         return Undo()
@@ -287,8 +297,8 @@ def check(
 ) -> tuple[Diagnostic, ...]:
     """Returns the errors, warnings and notes about a docker command, most severe first.
 
-    For a service update, pass the old and new specs as ``before`` and ``after``, so that problems that the service
-    already had are not reported.
+    For a service update, ``before`` is the old spec and ``after`` is the new spec. If they are given, the service's
+    existing problems are not reported.
     """
     env = env or CommandEnvironment(environ={})
     context = CheckContext(env, routes, before, after)

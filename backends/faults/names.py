@@ -18,10 +18,10 @@ from backends.state.wording import listing
 def unexpected_address(
     view: NetworkState, address: str, networks: Iterable[Network]
 ) -> tuple[FaultCause, Service | None]:
-    """Classifies an IP address that a DNS lookup returned unexpectedly. Returns (cause, service that has the address).
+    """Explains why a DNS lookup returned an unexpected IP address. Returns (cause, service that has the address).
 
-    The cause is ``FOREIGN_NAME`` if the address is outside ``networks``, ``AMBIGUOUS_NAME`` if a service has the
-    address, and otherwise ``STALE_ENDPOINT``.
+    If the address is outside ``networks``, the cause is ``FOREIGN_NAME``. If a service has the address, the cause is
+    ``AMBIGUOUS_NAME``. Otherwise the cause is ``STALE_ENDPOINT``.
     """
     ip = ip_address(address)
     within = [one for one in networks if any((subnet := read(text)) and ip in subnet for text in one.subnets)]
@@ -32,10 +32,12 @@ def unexpected_address(
 
 
 def unlisted_owner(view: NetworkState, service: Service, address: str) -> str:
-    """Checks whether an unexpected ``address`` in a service's DNS records may belong to a standalone container.
+    """Checks whether an unexpected address in a service's DNS records may belong to a standalone container.
 
-    The managers do not list the addresses of such containers, so the nodes are searched. Returns text for a message:
-    the address, and the container's node if it was found. Returns an empty string if the DNS record is simply stale.
+    Managers do not list the addresses of standalone containers, so this searches the data read from each node.
+
+    Returns text for a message, such as ``10.0.1.7 (a container on worker-1)``. Returns only the address if the
+    container may be on a node that was not read. Returns an empty string if the DNS record is simply stale.
     """
     for id, node in view.nodes.items():
         if any(own == address and not namespace.startswith("lb_") for namespace, own, _ in node.held):
@@ -45,10 +47,10 @@ def unlisted_owner(view: NetworkState, service: Service, address: str) -> str:
 
 
 def with_missing_record_fix(view: NetworkState, fault: NetworkFault, service: Service, node_id: str) -> NetworkFault:
-    """Adds a fix to the report that a running service's name does not resolve on the node ``node_id``.
+    """Returns ``fault`` with a suggested fix. The fault is that a running service's name does not resolve on a node.
 
-    Gossip delivers a task's DNS record together with its ARP entry. If the node lacks the ARP entry too, gossip may
-    just be late, so the report advises testing again instead.
+    The usual fix is to force an update of the service. However, gossip delivers a task's DNS record together with its
+    ARP entry. If the node lacks both, gossip may just be late, so the advice is to test again first.
     """
     fix = command_line("docker service update --force", service.name)
     missing_nodes = {
@@ -69,10 +71,10 @@ def with_missing_record_fix(view: NetworkState, fault: NetworkFault, service: Se
 def with_stale_record_fix(
     view: NetworkState, fault: NetworkFault, service: Service, addresses: Collection[str], node_id: str
 ) -> NetworkFault:
-    """Adds a fix to the report that node ``node_id`` still has the ``addresses`` of old tasks in DNS or IPVS.
+    """Returns ``fault`` with a suggested fix. The fault is that a node still has old task addresses in DNS or IPVS.
 
-    Redeploying the service does not remove such records. They disappear when the engine that announced them is
-    restarted, so the fix restarts Docker on the node that ran the old task.
+    The fix restarts Docker on the node that ran the old task, because that node announced the records. Redeploying the
+    service would not remove them.
     """
     tasks = relations(view.snapshot).tasks_of(service.id)
     announcers = (

@@ -97,8 +97,8 @@ def manager_of(chains: Iterable[Chain]) -> str:
 def is_narrow(chain: Chain, rule: FirewallRule) -> bool:
     """Returns whether a drop rule targets one specific port, host or kind of packet.
 
-    If such a rule blocks wanted traffic, the suggested fix is to delete it. A broader rule also protects other things,
-    so the fix for that is to add an accept rule before it.
+    This decides which fix to suggest when the rule blocks wanted traffic. A narrow rule can be deleted. A broad rule
+    also protects other things, so an accept rule is inserted before it instead.
     """
     places = [match for match in rule.matches if not set(match.keys).isdisjoint(_PLACES)]
     if FIREWALLD_CHAIN.fullmatch(chain.name) and _has_firewalld(chain):

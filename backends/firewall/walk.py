@@ -39,9 +39,9 @@ def parse(rules: responses.Rules) -> Sequence[Chain]:
 
 
 def counter_rises(chains: Sequence[Chain], before: Sequence[Chain]) -> dict[FirewallRule, int]:
-    """Returns how much each firewall rule's packet counter has increased since the earlier reading ``before``.
+    """Returns how much each firewall rule's packet counter has increased between two readings of the chains.
 
-    Rules that have no counter, are new, or whose counter was reset are omitted.
+    ``before`` is the earlier reading. A rule is omitted if it is new, has no counter, or has had its counter reset.
     """
 
     def counters(chains: Sequence[Chain]) -> Iterator[tuple[tuple[str | int, ...], FirewallRule, int]]:
@@ -148,11 +148,13 @@ def _precedes_nat(chain: Chain, stage: _Stage) -> bool:
 
 
 class PacketWalk:
-    """Evaluates firewall chains for one packet, and collects every rule that blocks or rewrites it.
+    """Evaluates firewall chains for one packet, and collects every rule that blocks or rewrites the packet.
 
-    Evaluation continues after a drop, as if that rule had been fixed, so that later blocking rules are found too.
-    ``rises`` holds the increase of each rule's packet counter during the test. If a rule cannot be fully evaluated and
-    its counter did not increase, it is taken not to match. With ``always_track``, NOTRACK rules are ignored.
+    Evaluation continues after a drop, so that later blocking rules are found too.
+
+    ``rises`` says how much each rule's packet counter increased while real test packets were sent. A rule that cannot
+    be fully evaluated is assumed not to match if its counter did not increase. If ``always_track`` is set, NOTRACK
+    rules are ignored.
     """
 
     def __init__(
@@ -225,9 +227,10 @@ class PacketWalk:
                 self.drops.append(self._hit(chain, chain.policy, is_certain))
 
     def _chain(self, chain: Chain, depth: int, *, is_certain: bool) -> tuple[bool, bool]:
-        """Evaluates the rules of one chain for the packet. Returns (may return to the calling chain, may be accepted).
+        """Evaluates the rules of one chain for the packet.
 
-        Both can be true if some rules cannot be fully evaluated.
+        Returns two flags: whether the packet may return to the calling chain, and whether it may be accepted. Both can
+        be true if some rules cannot be fully evaluated.
         """
         self._visited.append(chain)
         returns = may_pass = False
@@ -268,7 +271,10 @@ class PacketWalk:
         return True, may_pass
 
     def _expire(self) -> None:
-        """Records a drop if a rule has set the TTL too low. The kernel checks the TTL just before the forward hook."""
+        """Records the packet as dropped if an earlier rule has set its TTL too low.
+
+        Called just before the forward hook, which is where the kernel checks the TTL.
+        """
         if self.low_ttl is not None:
             self.drops.append(self.low_ttl)
             self.low_ttl = None
@@ -294,7 +300,10 @@ class PacketWalk:
         self._facts["mark"] = None if self.mark is None else exactly(self.mark)
 
     def _translate(self) -> bool:
-        """Applies the NAT rule, if any, that matched in the base chain just evaluated. Returns whether one matched."""
+        """Applies the matching NAT rule to the packet, after a base chain has been evaluated.
+
+        Returns ``False`` if no NAT rule is known to have matched.
+        """
         candidates, self._candidates = self._candidates, []
         # In a series of random load-balancing rules, the last rule matches all remaining connections.
         balanced = candidates[-1:] if candidates and not candidates[-1].rule.tests(OPAQUE) else []
@@ -317,9 +326,9 @@ class PacketWalk:
 
 
 def nat_target(rule: FirewallRule) -> tuple[str, int]:
-    """Returns the address and port that a NAT rule translates to. For a range, returns its first value.
+    """Returns the address and port that a NAT rule translates to. For a range, returns the first value.
 
-    The address is empty, or the port is 0, if the rule does not change it.
+    The address is empty if the rule keeps the packet's address. The port is 0 if the rule keeps the packet's port.
     """
     match = re.fullmatch(r"(?:\[([^]]*)\][^:]*|([\d.]*)[\d./-]*)(?::(\d*)[\d/-]*)?", rule.argument)
     if match is None:

@@ -1,4 +1,7 @@
-"""Starts the port test on a joining machine or an existing node. A machine needs Python or bash to run it."""
+"""Sets up a machine to test whether the ports that Swarm needs are open.
+
+The machine is either a node or is about to join the swarm. It needs Python or bash.
+"""
 
 from __future__ import annotations
 
@@ -58,10 +61,13 @@ async def read_network(machine: Machine) -> responses.NodeNetState | None:
 
 
 async def start_tester(machine: Machine, bash: str, programs: list[NodeProgram]) -> PortTester:
-    """Returns an object that runs port tests on ``machine``, using Python if possible.
+    """Returns an object that runs port tests on ``machine``. Never raises ``BackendError``.
 
-    The fallback is the shell at the path ``bash``. If that is empty too, all tests are skipped. If a Python process is
-    started, it is appended to ``programs``, and the caller must pass it to ``stop``. Never raises ``BackendError``.
+    The tests use Python if possible. The Python process is then appended to ``programs``, and the caller must end it
+    with ``stop()``.
+
+    Without Python, the tests use bash. ``bash`` is its path on the machine, or empty if it is not installed. If both
+    are missing, all tests are skipped.
     """
     try:
         program = NodeProgram(await machine.start(PORT_TEST.command()), machine.name, PORT_TEST)
@@ -75,7 +81,11 @@ async def start_tester(machine: Machine, bash: str, programs: list[NodeProgram])
 
 
 async def stop(program: NodeProgram) -> None:
-    """Ends a port test. Its ports are freed first, because Docker needs them as soon as the machine joins."""
+    """Stops the port test script on a machine.
+
+    The script is first told to close its listening ports, because Docker needs those ports as soon as the machine joins
+    the swarm.
+    """
     with contextlib.suppress(BackendError, TimeoutError):
         async with asyncio.timeout(_STOP_TIMEOUT):
             await program.request(responses.ListenResults, "listen", ports=())

@@ -22,19 +22,21 @@ from backends.errors import BackendError
 class RemoteChangeSender:
     """Sends docker commands, such as ``swarm join``, to another machine's engine.
 
-    ``context`` is the docker context name under which they are recorded in ``journal``, the log of changes.
+    Each command is recorded in ``journal``, the log of changes. ``context`` is the docker context name for those
+    records.
     """
 
     def __init__(self, journal: Journal | None, context: str = "", readonly: bool | str = False) -> None:
         self._journal, self._context, self.readonly = journal, context, readonly
 
     async def send(self, request: Request, engine: Engine, where: str = "", *, secret: str = "") -> Outcome:
-        """Sends the docker command ``request`` to ``engine``, which runs on the host ``where``.
+        """Sends a docker command to ``engine``. Failures are reported in the returned ``Outcome``.
 
-        ``secret`` is the command's standard input. Failures are reported in the returned ``Outcome``.
+        ``where`` is the engine's host name, which is recorded in the journal (the log of changes). ``secret`` is the
+        command's standard input.
 
-        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
-        written. In both cases the command was not sent.
+        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal cannot be written. In both cases the
+        command was not sent.
         """
         environment = CommandEnvironment(api_version=engine.api_version, read_input=lambda: secret.encode())
         try:

@@ -28,7 +28,7 @@ def open_ports(listening: Mapping[int, bool]) -> list[int]:
 def misplaced(owner: Workload, labels: Mapping[str, str], why: str) -> RouteProblem:
     """Reports proxy labels that are set on a service's containers instead of on the service itself.
 
-    The suggested fix adds the labels to the service, which does not restart its tasks.
+    The suggested fix adds the labels to the service. Adding service labels does not restart any task.
     """
     message = f"The proxy labels of {owner.name} are on its containers instead of the service: {why}."
     hint = "in the stack file, move them from labels: to deploy.labels:"
@@ -47,10 +47,10 @@ def stopped(snapshot: Snapshot, backend: Workload, effect: RouteEffect) -> Route
 def no_shared_network(
     snapshot: Snapshot, proxy: ReverseProxy, backend: Workload, wanted: str, label: str, effect: RouteEffect
 ) -> RouteProblem:
-    """Reports a backend that shares no network with its reverse proxy, with a command that connects them.
+    """Reports a backend that shares no network with its reverse proxy, and suggests a command that connects them.
 
-    ``wanted`` is the network that the proxy is configured to use. ``label`` is the key of the label that selects a
-    network, or empty if the fix need not set one.
+    ``wanted`` is the network that the proxy is configured to use. If ``label`` is not empty, the command also sets that
+    label on the backend, to tell the proxy which network to use.
     """
     own = [one for one in proxy.workload.networks if not one.ingress and one.is_swarm]
     users = Counter({one.name: len(relations(snapshot).services_on(one)) for one in own})
@@ -73,8 +73,9 @@ def no_shared_network(
 
 
 def wrong_port(route: ProxyRoute, listening: Mapping[int, bool]) -> RouteProblem | None:
-    """Returns a problem if a proxy forwards to a port on which the backend does not listen, although it listens on
-    others.
+    """Reports a proxy route that forwards to a port on which the backend does not listen.
+
+    Returns ``None`` if the port is right, or if the backend has no open ports at all.
     """
     ports, (label, value) = open_ports(listening), route.port_label
     if route.backend is None or not route.port or not ports or route.port in listening:

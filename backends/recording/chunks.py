@@ -32,7 +32,7 @@ _ENTRY_OVERHEAD = 64
 def milliseconds(seconds: float) -> int:
     """Converts a Unix time in seconds to whole milliseconds, rounded down and clamped to 0..``MAX_TIME``.
 
-    The 0.01 offsets floating-point error, so that ``milliseconds(ms / 1000) == ms``.
+    Adding 0.01 compensates for floating-point error, so that ``milliseconds(ms / 1000) == ms``.
     """
     return math.floor(min(seconds * 1000 + 0.01, MAX_TIME)) if seconds > 0 else 0
 
@@ -85,10 +85,12 @@ def joined(chunks: Iterable[Chunk]) -> Chunk:
 
 
 def packed(chunk: Chunk) -> Iterator[tuple[int, int, bytes]]:
-    """Compresses a chunk of entries into database rows, and yields (first time, last time, data) for each row.
+    """Compresses a batch of recorded (key, time, value) entries into database rows.
 
-    A large chunk is split into several rows. Entries with the same key are stored next to each other, because they are
-    similar and zlib finds repetitions only within 32 KiB.
+    Yields (first time, last time, data) for each row. A large batch is split into several rows.
+
+    Entries with the same key have similar values. They are stored next to each other, because zlib finds repetitions
+    only within 32 KiB.
     """
     by_key: dict[bytes, list[int]] = {}
     for index, key in enumerate(chunk.keys):
@@ -124,9 +126,9 @@ _decode_bytes, _decode_times = msgspec.msgpack.Decoder(list[bytes]).decode, msgs
 
 
 def unpacked(first: object, last: object, data: object) -> Chunk:
-    """Decompresses and validates a database row that ``packed`` produced.
+    """Decompresses and validates one row of a recording. This is the reverse of ``packed()``.
 
-    The file is untrusted. Raises ``InvalidContent`` if the row is malformed or too large.
+    Raises ``InvalidContent`` if the row is malformed or too large, since a recording may come from an untrusted source.
     """
     if not (isinstance(first, int) and isinstance(last, int) and isinstance(data, bytes)):
         raise InvalidContent("a row has the wrong types")

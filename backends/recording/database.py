@@ -38,7 +38,11 @@ _DAMAGE = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_TOOBIG", "SQLITE_ERROR")
 
 
 class Level(IntEnum):
-    """How far a row has been compacted."""
+    """How far a database row has been compacted.
+
+    To save space, small new rows (``FRESH``) are combined into larger ones (``MERGED``). Those are later rewritten one
+    last time (``FINAL``).
+    """
 
     FRESH = 0
     MERGED = 1
@@ -46,7 +50,7 @@ class Level(IntEnum):
 
 
 class Database:
-    """An open recording. All access happens within ``transaction``, from any thread."""
+    """An open recording (an SQLite file). Any thread may use it, but only inside a ``with transaction()`` block."""
 
     def __init__(self, path: Path, parameters: str) -> None:
         self.path = path
@@ -81,10 +85,12 @@ class Database:
 
     @classmethod
     def for_writing(cls, path: Path, name: str, *, shared: bool) -> Database:
-        """Opens or creates a recording for writing, with mode 0600. Raises ``RecordingError``.
+        """Opens or creates a recording for writing. Raises ``RecordingError`` on failure.
 
-        ``shared`` turns on SQLite's write-ahead log, so that other processes can read the file while it is written, and
-        it survives a crash. SQLite gives the ``-wal`` and ``-shm`` files the same mode.
+        The file gets mode 0600, and so do SQLite's ``-wal`` and ``-shm`` files.
+
+        ``shared`` turns on SQLite's write-ahead log. Other processes can then read the recording while it is being
+        written, and a crash does not corrupt the recording.
         """
         try:
             with contextlib.suppress(FileExistsError):  # closing an existing file would drop this process's locks on it
@@ -211,9 +217,10 @@ class Database:
         return [at for (at,) in before + within]
 
     def rows(self, stream: str, since: int, until: int) -> list[int]:
-        """Returns the IDs of the rows that overlap ``since``..``until``, oldest first.
+        """Returns the IDs of the database rows whose time range overlaps a period, oldest first.
 
-        ``stream`` selects the type of data, such as ``tasks`` or ``events``.
+        ``since`` and ``until`` give the period, as Unix times in milliseconds. ``stream`` selects the type of data,
+        such as ``tasks`` or ``events``.
         """
         rows = "SELECT id FROM chunks WHERE stream = ? AND last >= ? AND first <= ? ORDER BY last, id"
         return [id for (id,) in self.query(rows, stream, since, until)]
@@ -238,7 +245,7 @@ class Database:
         return unpacked(*rows[0])
 
     def insert(self, stream: str, level: Level, chunk: Chunk) -> int:
-        """Compresses and stores a batch of entries, and returns the number of bytes stored."""
+        """Compresses and stores a batch of recorded (key, time, value) entries. Returns the number of bytes stored."""
         size = 0
         for row in packed(chunk):
             self.query("INSERT INTO chunks VALUES (NULL, ?, ?, ?, ?, ?)", stream, int(level), *row)
@@ -249,8 +256,8 @@ class Database:
 def _uses_log(path: Path) -> bool:
     """Returns whether the SQLite database at ``path`` uses a write-ahead log.
 
-    Raises ``RecordingError`` if it is not an SQLite file, or if it or one of its journal files is not a regular file.
-    SQLite would block forever on a named pipe.
+    Raises ``RecordingError`` if the file is not an SQLite database. The database and its journal files must also be
+    regular files, because SQLite would block forever on a named pipe.
     """
     try:
         target = os.path.realpath(path)

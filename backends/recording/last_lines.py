@@ -24,8 +24,8 @@ _MAX_WAITING = 200
 class LastLinesFetcher:
     """Watches for failed tasks, and fetches the last log lines of each.
 
-    It calls ``on_lines`` with the task's ID, the log lines, and the task's environment variables and command line. The
-    caller needs the latter to redact secrets from the log.
+    It calls ``on_lines(task_id, lines, environment)``. ``environment`` holds the task's environment variables and
+    command line, so that any secrets in them can be redacted from the log lines.
     """
 
     def __init__(self, cluster: Cluster, on_lines: Callable[[str, Sequence[str], Sequence[str]], None]) -> None:
@@ -58,10 +58,10 @@ class LastLinesFetcher:
             await asyncio.sleep(_PAUSE)
 
     async def _environment(self, task: Task) -> list[str] | None:
-        """Returns a task's environment variables, command and arguments, which are needed to redact secrets from its
-        log.
+        """Returns a task's environment variables, command and arguments; ``None`` if the task cannot be inspected.
 
-        Inspects the task itself, because its service may have been changed or removed. Returns ``None`` if that fails.
+        The caller looks for secrets in these values, in order to redact them from the task's log. The values are read
+        from the task, because the service may have been changed or removed since.
         """
         with contextlib.suppress(BackendError, TimeoutError):
             async with asyncio.timeout(_TIMEOUT):

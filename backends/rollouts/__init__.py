@@ -1,6 +1,5 @@
-"""Computes the progress of rolling updates: the state of each replica, its failures, and what is blocking it. Does no
-I/O.
+"""Computes the progress of a rolling update: each replica's state, the failures, and what blocks the update.
 
-This includes updates started by other Docker clients. Whether an update has ended is decided elsewhere, in
-``backends.change.service.convergence``.
+It also handles updates that other Docker clients started. It does no I/O. Whether an update has ended is decided
+elsewhere, in ``backends.change.service.convergence``.
 """

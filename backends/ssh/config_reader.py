@@ -22,8 +22,10 @@ Values = dict[str, tuple[str, ...]]
 def read_config(file: Path, local_user: str, host: str, user: str, port: int) -> tuple[Values, list[str]]:
     """Reads the settings for ``host`` from an SSH config file.
 
-    Returns the options, keyed by lower-case name, and the patterns of the ``Host`` lines that match. Call
-    ``backends.ssh.library.load`` first, which imports asyncssh. Raises ``OSError`` or ``ValueError``.
+    Returns two values: the options by lower-case name, and the patterns of the matching ``Host`` lines. Raises
+    ``OSError`` or ``ValueError`` if the file cannot be read or parsed.
+
+    The caller must first import asyncssh with ``backends.ssh.library.load()``.
     """
     from asyncssh.config import SSHClientConfig
 

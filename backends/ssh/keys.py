@@ -1,7 +1,7 @@
-"""Loads private keys, and defers passphrase prompts until the server has accepted the public key.
+"""Loads SSH private keys, and asks for a key's passphrase only after the server has accepted its public key.
 
-The server sees the public key first and reports whether it would accept it; only then is the passphrase needed. OpenSSH
-key files contain the public key unencrypted (PROTOCOL.key); other formats have a ``.pub`` file next to them.
+The public key can be read without the passphrase. OpenSSH key files contain it unencrypted (see ``PROTOCOL.key`` in
+OpenSSH's source). Key files in other formats have a ``.pub`` file next to them.
 """
 
 from __future__ import annotations

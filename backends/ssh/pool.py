@@ -74,11 +74,11 @@ class SshLink:
     async def connect(self, *, ask_host_key: bool = True) -> SSHClientConnection:
         """Returns the SSH connection, opening it if necessary.
 
-        Concurrent callers share one connection attempt. It does not time out while the user answers a prompt. With
-        ``ask_host_key``, the user is asked whether to trust an unknown host key.
+        Concurrent callers share one connection attempt. The attempt's timeout is suspended while the user answers a
+        prompt. If ``ask_host_key`` is set, the user is asked whether to trust an unknown host key.
 
-        Raises ``Unreachable``, ``TimedOut``, ``AuthRefused`` or ``HostKeyRefused``. The last two are remembered: until
-        ``SshPool.allow`` is called, later calls raise them again without contacting the server.
+        Raises ``Unreachable``, ``TimedOut``, ``AuthRefused`` or ``HostKeyRefused``. After a refusal, later calls raise
+        the same error without contacting the server. ``SshPool.allow()`` permits new attempts.
         """
         while True:
             if self._closed:
@@ -158,7 +158,10 @@ class SshLink:
     # -- internals --------------------------------------------------------------------------------------
 
     def _start_opening(self, quick: bool = False) -> asyncio.Task[SSHClientConnection]:
-        """Returns the connection attempt that is running, after starting one if necessary."""
+        """Starts an SSH connection attempt, unless one is already in progress. Returns the attempt's asyncio task.
+
+        ``quick`` gives a new attempt a shorter timeout.
+        """
         if self._opening is None:
             self._opening = asyncio.create_task(self._open(quick), name=f"ssh {self.target}")
             self._opening.add_done_callback(self._on_open_done)
@@ -267,7 +270,7 @@ class SshLink:
     async def _confirm_host_key(self, unknown: BackendError) -> None:
         """Asks the user whether to trust the SSH server's unknown host key.
 
-        Re-raises the error ``unknown`` if the user declines.
+        ``unknown`` is the error that reported the key. It is raised again if the user declines.
         """
         assert isinstance(unknown, HostKeyUnknown)
         self.prompt = LoginPrompt(QuestionKind.HOST_KEY, self.target)
@@ -362,7 +365,7 @@ class SshPool:
 
     @contextlib.asynccontextmanager
     async def lease(self, target: SshTarget) -> AsyncIterator[SshLink]:
-        """Yields the shared SSH connection to the host ``target``, without connecting yet.
+        """Yields the ``SshLink`` that all users of an SSH host share. Call its ``connect()`` to open the connection.
 
         The connection is closed when the last ``with`` block that uses it ends.
         """

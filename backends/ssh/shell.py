@@ -25,7 +25,7 @@ DEFAULT_CAP = 256 * 1024
 
 
 class Collector(ChannelSession):
-    """Buffer of a command's output, with a limit for each stream."""
+    """Buffers a remote command's stdout and stderr. Each keeps at most ``cap`` bytes, and the rest is discarded."""
 
     def __init__(self, cap: int = DEFAULT_CAP, until: bytes | None = None) -> None:
         """If ``until`` is given, collection ends as soon as stdout contains it."""
@@ -201,10 +201,10 @@ async def open_shell(
     size: tuple[int, int] = (80, 24),
     term: str = "xterm-256color",
 ) -> SshShell:
-    """Opens a login shell, or runs ``command``, on the SSH host ``target``.
+    """Opens a login shell on an SSH host, or runs ``command`` there. Raises ``BackendError`` on failure.
 
-    It shares the SSH connection that is used for that host's Docker engine. ``size`` is (columns, rows). If ``term`` is
-    empty, no terminal is allocated. Raises ``BackendError``.
+    The shell uses the same SSH connection as the requests to that host's Docker engine. ``size`` is the terminal's
+    (columns, rows). If ``term`` is empty, no terminal is allocated.
     """
     async with contextlib.AsyncExitStack() as stack:
         link = await stack.enter_async_context(pool.lease(target))

@@ -123,11 +123,10 @@ class _Index(Generic[V]):
 
 
 def replaced(snapshot: Snapshot, old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Notifies the cached indexes, such as tasks by service, that the mapping ``new`` has replaced ``old`` in the
-    snapshot.
+    """Tells the cached indexes that one of the snapshot's mappings, such as ``tasks``, has been replaced.
 
-    ``ids`` must include every key that was added, changed or removed. The indexes then update only those entries
-    instead of scanning all objects.
+    ``old`` and ``new`` are the two versions of the mapping. ``ids`` must include every key that was added, changed or
+    removed. The indexes then update only those entries instead of scanning all objects.
     """
     for cache in snapshot.caches.values():
         if isinstance(cache, _Index):
@@ -137,15 +136,18 @@ def replaced(snapshot: Snapshot, old: Mapping[str, Any], new: Mapping[str, Any],
 class Memo(Generic[R]):
     """Caches a value that is computed from the cluster state, until its inputs change.
 
-    Each open cluster has its own cached value, or optionally one value per object, such as per network.
+    Each open cluster has its own cached value. A ``Memo`` can also cache one value per Docker object, such as per
+    network.
     """
 
     def __init__(self, *, per: str = "", stable: bool = False) -> None:
-        """Declares a cache. To cache one value per object, set ``per`` to the ``Snapshot`` attribute that holds the
-        objects, such as ``networks``.
+        """Declares a cache.
 
-        If ``stable`` is true and a recomputed value equals the old one, the old object is returned. This keeps other
-        caches valid, since they compare their inputs with ``is``.
+        To cache one value per Docker object, set ``per`` to the ``Snapshot`` attribute that holds those objects, such
+        as ``networks``.
+
+        If ``stable`` is true, the cache keeps its old value when the recomputed value is equal. Caches that use this
+        value as an input compare it with ``is``, so they then need not recompute.
         """
         self._per, self._stable = per, stable
         self._key: Callable[[], object] = lambda: {}
@@ -153,10 +155,10 @@ class Memo(Generic[R]):
     def get(
         self, snapshot: Snapshot, inputs: tuple[object, ...], build: Callable[[], R], tick: int = 0, *, id: str = ""
     ) -> R:
-        """Returns the cached value. Calls ``build`` to recompute it first if ``inputs`` or ``tick`` has changed.
+        """Returns the cached value. If ``inputs`` or ``tick`` has changed, first recomputes the value with ``build()``.
 
-        Inputs are compared with ``is``. ``tick`` is a number compared by value: ``int(now // 5)`` expires the cache
-        every 5 seconds. ``id`` identifies the object, if there is one value per object.
+        Inputs are compared with ``is``. ``tick`` makes the value expire over time: for example, ``int(now // 5)``
+        changes every 5 seconds. If the cache holds one value per Docker object, ``id`` is the ID of that object.
         """
         entries: dict[str, tuple[tuple[object, ...], int, R]] = snapshot.caches[self._key]
         old = entries.get(id)

@@ -82,7 +82,7 @@ def check_task(pair: Pair) -> HopOutcome:
 
 
 def not_running(pair: Pair, service: Service) -> NetworkFault:
-    """Explains why a service has no running task, with the error of its newest task that has one."""
+    """Explains why a service has no running task. The explanation quotes the most recent task error, if any."""
     health = services_health(pair.snapshot, time.time()).get(service.id)
     reason, error = (health.reason, health.error) if health is not None else ("", "")
     if not service.replicas and service.mode == "replicated":
@@ -102,9 +102,9 @@ def not_running(pair: Pair, service: Service) -> NetworkFault:
 
 
 def _with_repair(pair: Pair, service: Service, fault: NetworkFault) -> NetworkFault:
-    """Adds suggested commands to the report that a service has no running task.
+    """Returns ``fault`` with suggested commands. The fault is that ``service`` has no running task.
 
-    The most promising command becomes the report's fix. Up to two others are listed as alternatives.
+    The most promising command becomes the fix. Up to two others are listed as alternatives.
     """
     options, placement = list(repairs(pair.snapshot, service)), why_pending(service, pair.snapshot)
     if placement is not None:
@@ -143,7 +143,7 @@ def _start(pair: Pair) -> tuple[str, str]:
 def check_port(pair: Pair) -> HopOutcome:
     """Checks whether the test connection to the destination port succeeded.
 
-    If it failed, the cause is taken from the packet captures of a test packet.
+    To explain a failure, it uses packet captures that show how far a test packet got.
     """
     call, fate = pair.connection, pair.fate
     where, protocol = _format_address(pair.address, pair.port), pair.evidence.protocol.upper()
@@ -178,7 +178,7 @@ def check_port(pair: Pair) -> HopOutcome:
         return failed(PORT, _isolating_network(pair, fault) or fault, f"{where}: {call.result}", *seen)
     if is_silent_udp:
         if fate is not None and fate.delivered and not fate.unread and not fate.ended.is_balancer:
-            return passed(PORT, f"UDP {where} accepts packets; it does not respond to empty ones")
+            return passed(PORT, f"UDP {where} accepts packets; no reply to the empty test packet, which is normal")
         why = (fate.unread or fate.where) if fate is not None else "the test packet could not be tracked"
         return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet", why)
     if pair.b is None and call.result == "refused":
@@ -202,10 +202,10 @@ def check_port(pair: Pair) -> HopOutcome:
 
 
 def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
-    """Returns a clearer problem report if the connection is blocked because its bridge network has
-    ``enable_icc=false``.
+    """Explains a firewall drop between two containers if their bridge network has ``enable_icc=false``.
 
-    ``fault`` is the original report, which names only the firewall rule that Docker added for that option.
+    ``fault`` blames the firewall rule that Docker added for that option. The returned copy blames the option itself.
+    Returns ``None`` if the option is not the cause.
     """
     option = "com.docker.network.bridge.enable_icc"
     if fault.cause is not FaultCause.FIREWALL or fault.fix or pair.b is None:
@@ -344,10 +344,10 @@ def refused_fault(pair: Pair, address: str) -> NetworkFault:
 
 
 def _republish(pair: Pair, port: int) -> str:
-    """Returns a ``docker service update`` command that points a published port at container port ``port``.
+    """Returns a ``docker service update`` command that points a published port at a different container port.
 
-    For example, it changes ``8080:80`` to ``8080:3000`` if ``pair.port`` is 80 and ``port`` is 3000. Returns an empty
-    string if ``pair.port`` is not published.
+    ``pair.port`` is the current container port, and ``port`` is the new one. For example, the command may change
+    ``8080:80`` to ``8080:3000``. Returns an empty string if the current port is not published.
     """
     service = pair.target.service
     wanted, ports = (pair.port, pair.evidence.protocol), service.ports if service and pair.target.is_node else ()

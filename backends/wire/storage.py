@@ -84,8 +84,8 @@ def volumes(data: bytes, node_id: str) -> list[Volume]:
 def images(data: bytes, node_id: str) -> list[Image]:
     """Decodes the images of one node (``GET /images/json?all=true``); raises ``BadResponse`` if malformed.
 
-    Intermediate images, which ``docker images`` hides, appear only in the ``ancestors`` of other images. The empty
-    images that dnet-tui imports for its own temporary containers are left out.
+    Intermediate images are left out, as in ``docker images``. Their IDs still appear in ``Image.ancestors``. The helper
+    images that dnet-tui creates for its own temporary containers are left out too.
     """
     listed = [i for i in _IMAGES.decode(data) if i.Id and not _is_helper(i)]
     parents = {i.Id: i.ParentId for i in listed}

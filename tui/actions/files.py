@@ -16,9 +16,10 @@ from tui.locations import Location
 
 
 def _container(context: ActionContext, key: Key) -> Key | str:
-    """Returns the container whose files to browse for the selected object, or a message if there is none.
+    """Returns the container whose files to browse for the selected object, or an error message.
 
-    A container that is selected directly may be stopped. For a service, its first available container is used.
+    If the object is a container, it is returned even if it is stopped. For a service, the first available container is
+    returned.
     """
     if key.kind is Kind.CONTAINER and key.id in context.snapshot.containers:
         return key
@@ -47,8 +48,9 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
 def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:
     """Parses the arguments of ``:cp``, and looks up the container to copy from or to.
 
-    Returns the container's ``Key``, its short name (such as ``web.1``) and the parsed arguments. Raises ``ValueError``
-    on bad input, or for a copy into a container in a read-only session.
+    Returns (container, its short name such as ``web.1``, parsed arguments).
+
+    Raises ``ValueError`` if the arguments are invalid. Copying into a container is invalid in a read-only session.
     """
     copied = parse_copy(context.arguments)
     key = find(context.snapshot, copied.name, LOOKUP_ORDER)

@@ -37,9 +37,9 @@ def _json(context: ActionContext) -> None:
 
 
 def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
-    """Returns the task to show for the "previous logs" action, or the reason why there is none.
+    """Returns the task whose log the "previous logs" action shows, or an error message.
 
-    If ``key`` is a task, this is its predecessor in the same slot. If it is a service, this is the task that ended most
+    For a task, returns the previous task in the same replica slot. For a service, returns the task that ended most
     recently.
     """
     name = name_of(snapshot, key)

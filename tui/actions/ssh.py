@@ -1,7 +1,7 @@
 """UI actions for the connections to nodes, such as reconnecting and showing SSH host keys.
 
-Also has the actions that start and stop the relay service (a temporary swarm service for reaching nodes without SSH),
-and the action that opens the next queued prompt, such as an SSH login question.
+Some actions start and stop the relay service, a temporary swarm service that reaches nodes without SSH. Another action
+opens the next pending prompt, such as an SSH login question.
 """
 
 from __future__ import annotations
@@ -45,7 +45,8 @@ def _has_relay(context: ActionContext) -> Applies:
 def _uses_ssh(context: ActionContext) -> Applies:
     """Returns ``True`` if SSH actions are available for the selected node, or else the reason why not.
 
-    They are unavailable if the session cannot connect to other nodes, and for the node whose engine it already uses.
+    SSH actions need a session that can connect to other nodes. They do not apply to the node whose engine dnet-tui was
+    started on.
     """
     if (refusal := _has_nodes(context)) is not True:
         return refusal
@@ -66,7 +67,10 @@ def _retry(context: ActionContext) -> None:
 
 
 def _node_with_keys(context: ActionContext) -> str:
-    """Returns the ID of the selected node, or else of the first node whose SSH host key was rejected, if any."""
+    """Returns the ID of the node whose SSH host keys to show; empty if there is no such node.
+
+    This is the selected node. If no node is selected, it is the first node whose host key was rejected.
+    """
     key, nodes = context.target, context.ui.cluster.nodes
     if key is not None and key.kind is Kind.NODE:
         return key.id

@@ -73,8 +73,10 @@ async def load_replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...
 async def _replacement(workspace: Workspace, target: ShellTarget, *, is_gone: bool) -> Key:
     """Returns the replica in which to reopen a shell that ran in one of a service's tasks.
 
-    Prefers the replica with the same name, such as ``web.1``, and waits for it if Swarm is still starting it. Otherwise
-    returns another running replica. Raises ``BackendError`` if there is none.
+    Prefers the replica that has the old task's name, such as ``web.1``. If Swarm is still starting that replica, waits
+    for it. Falls back to any running replica, and raises ``BackendError`` if no replica is running.
+
+    If ``is_gone`` is set, the old task is never chosen.
     """
     cluster, service = workspace.cluster, Key(Kind.SERVICE, target.service_id)
 

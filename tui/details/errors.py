@@ -84,10 +84,12 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
 
 
 def described_failure(key: Key, snapshot: Snapshot, *, in_slot: bool = False) -> Task | None:
-    """Returns the most recently failed task of the service ``key``, or the task ``key`` itself if it has failed.
+    """Returns the failed task whose last log lines to show for a service or task.
 
-    The caller shows that task's last log lines, so tasks that never had a container are ignored. If ``in_slot`` is set
-    and ``key`` is a task that has not ended, all tasks of the same replica slot are searched.
+    For a service, this is its most recently failed task. For a task, it is the task itself if it has failed. Tasks that
+    never had a container are ignored, because they have no log.
+
+    If ``in_slot`` is set and the task has not ended, returns the most recently failed task in the same replica slot.
     """
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()

@@ -57,7 +57,7 @@ _MAX_LINE_LENGTH = 1000
 
 
 def unknown(why: str, as_json: bool) -> int:
-    """Prints a Nagios-style ``UNKNOWN`` status with the reason ``why``, and returns its exit code, 3."""
+    """Prints a Nagios-style ``UNKNOWN`` status with a reason. Returns 3, the exit code for that status."""
     return _write("UNKNOWN", why, as_json)
 
 
@@ -167,7 +167,10 @@ def _why_swarm_unknown(snapshot: Snapshot) -> str:
 
 
 def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
-    """Returns whether a cluster problem counts as CRITICAL: if it is an error, or a service has no running replica."""
+    """Returns whether a cluster problem has the Nagios status CRITICAL.
+
+    Every error is critical. Missing replicas are critical too if the service has no running replica.
+    """
     service = services_health(snapshot, now).get(finding.key.id) if finding.check == "replicas" else None
     return finding.severity == "err" or (service is not None and not service.running)
 

@@ -1,7 +1,8 @@
-"""Converts ANSI colours in logs to theme styles and drops every other escape sequence.
+"""Converts ANSI colours in logs to theme styles, and drops every other escape sequence.
 
-Only style codes (SGR, ECMA-48 8.3.117) that have an equivalent in the theme are kept. A log must not be able to move
-the cursor, set the title or write to the clipboard. Nor may it use a colour that has another meaning in the UI.
+Dropping them stops a log from moving the cursor, setting the window title or writing to the clipboard. Style codes
+(SGR, ECMA-48 8.3.117) are kept only if the theme has an equivalent. This stops a log from using colours that have a
+special meaning in the UI.
 """
 
 from __future__ import annotations

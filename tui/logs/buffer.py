@@ -1,7 +1,7 @@
 """A bounded, time-ordered buffer of log lines with a filtered view.
 
-Appending must be cheap, since 20,000 lines a second may arrive: nothing is laid out here, only new lines are searched,
-and old lines are dropped in large blocks.
+Appending must be cheap, since 20,000 lines a second may arrive. The buffer therefore does no rendering, searches only
+the new lines, and drops old lines in large blocks.
 """
 
 from __future__ import annotations
@@ -123,8 +123,9 @@ class LogBuffer:
     def append(self, batch: LogBatch, *, past: bool = False) -> None:
         """Appends a batch of log lines.
 
-        Lines that arrive very late are shown last. Set ``past`` when loading history, to place them by timestamp
-        instead.
+        Lines are normally shown in timestamp order. A line that is more than ``LATE`` seconds older than the newest
+        line goes at the bottom instead. Set ``past`` when loading history, so that even such lines are sorted by
+        timestamp.
         """
         if batch.skipped:
             self.skipped += batch.skipped
@@ -144,7 +145,8 @@ class LogBuffer:
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
         """Stores the timestamp by which each new log line will be sorted.
 
-        A badly delayed line goes at the bottom, so that a user following the log does not miss it.
+        A line that is more than ``LATE`` seconds late gets the newest timestamp, so that a user who follows the log
+        sees it at the bottom. If ``past`` is set, every line keeps its own timestamp.
         """
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._sorted_count == len(times)
@@ -179,7 +181,10 @@ class LogBuffer:
         return tuple(moved.get(index, index) for index in indices)
 
     def add_note(self, text: str, style: str = "faint", at: float | None = None) -> LogNote:
-        """Inserts a note, such as ``restarted``, after the newest log line or at time ``at``."""
+        """Inserts a note, such as ``restarted``, into the log.
+
+        ``at`` is the note's timestamp. By default, the note goes after the newest log line.
+        """
         note = LogNote(text, style)
         in_order = self._sorted_count == len(self._times)
         self._times.append(self._newest if at is None else min(at, self._newest))
@@ -239,7 +244,7 @@ class LogBuffer:
     def _refilter(self, start: int = 0) -> None:
         """Recomputes which log entries match the search and which pass the filters.
 
-        Skips the oldest ``start`` entries in the buffer, which keep their earlier results.
+        ``start`` is the number of old entries to skip. They keep their earlier results.
         """
         index = self.first + start
         entries = self._entries[start:]

@@ -96,7 +96,10 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
 
 
 async def recorded_lines(read: Awaitable[Sequence[str] | None]) -> LastLogLines:
-    """Awaits a task's last log lines from a recording, and formats them for display or says why they are missing."""
+    """Awaits a task's last log lines from a recording, and formats them for display.
+
+    If the lines are unavailable, the result's ``problem`` says why.
+    """
     try:
         lines = await read
     except BackendError as error:

@@ -21,9 +21,8 @@ class TaskSlot:
 
     @property
     def running(self) -> bool:
-        """Whether the stored asyncio task is still running.
+        """Whether this slot holds an asyncio task that is still running.
 
-        Returns ``False`` when read from inside that task, so that the task can draw its final result without a
-        "loading" indicator.
+        The task itself always reads ``False`` here. This lets it draw its final result without a "loading" indicator.
         """
         return self._task is not None and not self._task.done() and self._task is not asyncio.current_task()

@@ -32,7 +32,10 @@ _PARTS = (
 
 
 def _amount(id: str, title: str, width: int, of: Callable[[DiskUse], int], drop: int = 99) -> Column[DiskUse]:
-    """Returns a table column that shows the byte count ``of(row)`` in GiB, or a dot for zero."""
+    """Returns a table column that shows a size in GiB, or a dot for zero.
+
+    ``of`` is a function that returns a row's size in bytes.
+    """
 
     def cell(use: DiskUse, _: RenderContext) -> str:
         return f"{of(use) / _GIB:,.1f}" if of(use) else "·"
@@ -120,11 +123,15 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         Column("disk", "DISK", 13, lambda r, ctx: _gauge(r, 13), _fullest_first, drop_order=2),
         Column("used", "USED", 12, lambda r, ctx: _used(r), lambda r, ctx: -_used_fraction(r), align="r", drop_order=3),
     )
+
+    def measured() -> list[DiskUse]:
+        return [usage for usage in uses() or () if not usage.problem]
+
     return TableSpec(
         id="disk",
         title="Disk",
         kind=Kind.NODE,
-        rows=lambda _, __: [usage for usage in uses() or () if not usage.problem],
+        rows=lambda _, __: measured(),
         affected=lambda _, __, ___: (),
         columns=(
             name_column("name", "NODE", 12, lambda r, ctx: r.node),
@@ -140,7 +147,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         filters={"name": lambda r, ctx: r.node},
         fault=lambda r, ctx: _used_fraction(r) >= _FULL,
         detail=_detail,
-        note=lambda ctx, p: "measured; sizes in GiB",
+        note=lambda ctx, p: f"{plural(len(measured()), 'node')} measured; sizes in GiB",
         footer=lambda ctx, p, cells: _footer(uses() or (), cells),
         empty=("No node could be measured.", "Press ^r to retry."),
         needs=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.CONTAINER, Kind.SERVICE}),

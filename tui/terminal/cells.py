@@ -71,7 +71,10 @@ class Styles:
         return self.mark(blank_style(self.of[mark]))
 
     def _table(self, style: str) -> dict[int, str]:
-        """Creates the ``str.translate`` table that turns text in ``style`` into its marks."""
+        """Creates a ``str.translate`` table that replaces each character with the one-character ID of ``style``.
+
+        A space gets the ID of the same style without the attributes that are invisible on a space.
+        """
         ink = self.mark(style)
         table = self._tables[style] = defaultdict(lambda: ink, {ord(" "): self.blank(ink)})
         return table

@@ -65,7 +65,7 @@ class Pen:
             self._at = (y, x + end)
 
     def write_raw(self, y: int, x: int, text: str) -> None:
-        """Writes text that contains its own style codes, and whose width is unknown, at row ``y`` and column ``x``."""
+        """Writes text at row ``y`` and column ``x``. The text may contain style codes, and its width may be unknown."""
         self._move(y, x)
         self._use("")
         self._out.append(text)
@@ -94,7 +94,8 @@ class Pen:
     def _erase(self, backgrounds: Mapping[int, str]) -> None:
         """Clears the screen and fills each row with its background color.
 
-        It also writes a space in the last column, or ``tmux capture-pane`` would drop the blank end of each row.
+        It also writes a space in each row's last column. Without that space, ``tmux capture-pane`` would drop the row's
+        trailing blanks.
         """
         usual = Counter(backgrounds.values()).most_common(1)[0][0]
         self._move(1, 1)
@@ -112,9 +113,10 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Returns the parts of a row to draw, as (style ID, start, end).
+        """Splits a screen row into runs of one style, and returns each run as (style ID, start, end).
 
-        ``ground`` is the row's background style, which is already painted.
+        ``ground`` is the ID of the row's background style. Runs of blanks in that style are skipped, because the
+        background is already painted.
         """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):
@@ -158,5 +160,8 @@ class Pen:
 
 
 def _move_horizontally(right: int) -> str:
-    """Returns the escape sequence that moves the cursor right by ``right`` columns, or left if negative."""
+    """Returns the escape sequence that moves the cursor within its row.
+
+    ``right`` is the number of columns to move. A negative number moves left.
+    """
     return f"\x1b[{abs(right) if abs(right) > 1 else ''}{'C' if right > 0 else 'D'}" if right else ""

@@ -30,7 +30,9 @@ def read_dependencies(services: Sequence[ModelSection]) -> dict[str, dict[str, s
             edges[name] = condition
         if edges and service.is_written("depends_on"):
             service.note(
-                "depends_on", "sets the start order for the deploy, but not for later restarts", translated=True
+                "depends_on",
+                "sets the start order for the deploy; Swarm ignores it when it restarts tasks",
+                translated=True,
             )
     return graph
 

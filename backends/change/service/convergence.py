@@ -83,9 +83,7 @@ class Watch:
 
 @dataclass(frozen=True, slots=True)
 class Convergence:
-    """The progress of a service or node towards the state that a docker command requested, and what it is still waiting
-    for.
-    """
+    """How close a service or node is to the state that a docker command requested."""
 
     progress: ConvergenceState
     message: str
@@ -119,11 +117,11 @@ _Facts = tuple[int, int, tuple[str, ...], str]
 def evaluate_convergence(
     watch: Watch, snapshot: Snapshot, *, elapsed: float = 0.0, steady: float = 0.0, seen: float | None = None
 ) -> Convergence:
-    """Returns whether a service has converged after a change, has failed, or is still in progress.
+    """Determines the status of a service after a change: converged, failed or still in progress.
 
-    ``snapshot`` must be up to date. ``elapsed`` is the number of seconds since the change was sent. ``seen`` is the
-    seconds since dnet-tui first saw the service's new version. ``steady`` is how many seconds all tasks have been
-    running.
+    ``snapshot`` must be up to date. The keyword arguments are durations in seconds. ``elapsed`` is the time since the
+    change was sent. ``seen`` is the time since dnet-tui first saw the service's new version. ``steady`` is how long all
+    tasks have been running.
     """
     service = snapshot.services.get(watch.service_id)
     if service is None:
@@ -261,11 +259,12 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the progress of an update to a service whose tasks run once and exit; ``None`` if the caller should apply
-    the normal rules instead.
+    """Returns the progress of an update to a service whose tasks run once and exit.
 
-    Swarm pauses an update even when a task exits with code 0, so for such a service a paused update can still be a
-    success.
+    During an update, Swarm counts any exit as a failure, even with code 0, and by default pauses the update. Such a
+    paused update counts as a success here if all tasks have completed.
+
+    Returns ``None`` if the update should be evaluated like that of a long-running service.
     """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):
@@ -298,8 +297,9 @@ def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
-    """Returns the ``UpdateStatus.State`` of the rolling update that the user's command started; ``None`` if it has not
-    started one.
+    """Returns the ``UpdateStatus.State`` of the rolling update that the user's command started.
+
+    Returns ``None`` if the command has not started a rolling update.
     """
     update = service.update
     if update is None or watch.started_before is None or update.started in (None, watch.started_before):

@@ -103,7 +103,8 @@ def last(flag_values: FlagValues, flag: str, default: Any = None) -> Any:
 def same_members(left: Sequence[Any], right: Sequence[Any]) -> bool:
     """Returns whether two lists have the same items, in any order.
 
-    Callers use it to avoid merely reordering a list in a service spec, which would restart every task.
+    Callers use this to keep the existing order of a list in a service spec. Even a change of order would restart every
+    task.
     """
     rest = list(right)
     for value in left:
@@ -189,11 +190,10 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Converts one object of a service spec, such as ``UpdateConfig``, back into CLI flags, omitting default
-        values.
+        """Converts one object of a service spec, such as ``UpdateConfig``, back into CLI flags.
 
-        If all values are defaults, one flag is still returned. Otherwise a service created from the flags would not
-        have the object at all.
+        Flags that have their default value are omitted. If that leaves no flags, one is kept, so that a service created
+        from the flags still has the object.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
@@ -241,7 +241,7 @@ class TextList:
 
 
 def _sorted(key: str, values: Iterable[str]) -> list[str]:
-    """Sorts the values of the service spec field ``key``.
+    """Sorts the values of a list in a service spec. ``key`` is the list's field name.
 
     ``Nameservers`` are sorted by IP address, IPv4 first. Any other field is sorted as text.
     """
@@ -267,7 +267,10 @@ class TextMap:
         build.parent(self.path)[self.path[-1]] = dict(map(cut, flag_values[self.flag]))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Applies the flags that remove and add entries, in that order: ``--label-rm``, then ``--label-add``."""
+        """Updates a map in the service spec, such as its labels, from the ``-rm`` and ``-add`` flags.
+
+        Removals such as ``--label-rm`` are applied before additions such as ``--label-add``.
+        """
         parent, key = build.parent(self.path), self.path[-1]
         values = dict(parent.get(key) or {})
         for text in flag_values.get(f"{self.flag}-rm", ()):

@@ -65,11 +65,10 @@ _NO_CLI = (
 
 class Locate(Protocol):
     def __call__(self, message: str, key: str = "") -> FlagError:
-        """Converts an error message from the docker CLI or the engine to an error that points at a line of a Compose
-        file.
+        """Finds the Compose file line that an error message is about, and returns an error that points at that line.
 
-        ``key`` is the offending setting, if known, such as ``deploy.resources.limits.memory``. It is relative to the
-        service that the message names.
+        ``message`` comes from the docker CLI or the engine. ``key`` is the path of the offending setting within its
+        service, such as ``deploy.resources.limits.memory``. It is empty if unknown.
         """
 
 
@@ -110,7 +109,7 @@ class CliResponder:
 
     @property
     def unresolved(self) -> list[str]:
-        """The images whose digest could not be fetched from their registry. Valid only after ``close``."""
+        """The images whose digest could not be fetched from their registry. Call ``close()`` before reading this."""
         failed = (path for path, task in self._digests.items() if not task.cancelled() and task.exception())
         return sorted(unquote(path.removeprefix("/distribution/").removesuffix("/json")) for path in failed)
 
@@ -120,8 +119,9 @@ class CliResponder:
         await asyncio.gather(*self._digests.values(), return_exceptions=True)
 
     def keep(self, names: Collection[str]) -> None:
-        """Leaves the services ``names`` alone although they are not in the Compose file: ``--prune`` will not remove
-        them, and there is no warning about them.
+        """Protects services that are not in the Compose file from ``--prune``.
+
+        ``names`` lists the services to protect. They are also left out of the "Not in the file" warning.
         """
         self._kept = {id for id, service in self.services.items() if service["Spec"]["Name"] in names}
         self.writes = [call for call in self.writes if call.path.removeprefix("/services/") not in self._kept]
@@ -224,11 +224,12 @@ async def intercept(
     locate: Locate,
     images: Collection[str] = (),
 ) -> CliResponder:
-    """Runs the real ``docker stack deploy`` against a stand-in engine, which records the changes instead of applying
-    them.
+    """Runs the real ``docker stack deploy`` against a stand-in engine, to find out what it would change.
 
-    Returns the stand-in, which holds the recorded API requests. Raises ``BadCommand`` if the docker CLI fails. The
-    digests of ``images`` are fetched concurrently in advance, because the CLI would look them up one at a time.
+    The stand-in records the API requests instead of applying them, and is then returned. Raises ``BadCommand`` if the
+    docker CLI fails.
+
+    ``images`` lists the images whose digests to prefetch in parallel. The docker CLI would look them up one at a time.
     """
     cli, options = docker_cli(env), request.options
     if not cli:
@@ -275,8 +276,10 @@ async def record_writes(
     locate: Locate,
     state: StackState | None,
 ) -> None:
-    """Checks the API requests that the docker CLI sent to the stand-in engine ``responder`` during ``docker stack
-    deploy``, and queues them in ``recorder`` for the real engine. Updates that would change nothing are left out.
+    """Validates the API requests of a ``docker stack deploy``, and queues them in ``recorder``.
+
+    ``responder`` holds the requests, which were intercepted from the docker CLI. Updates that would change nothing are
+    left out.
     """
     for name, differences in sorted(responder.kept_networks.items()):
         if differences:
@@ -388,8 +391,9 @@ async def _service_updates(
 
 
 def _update_error(request: StackDeploy, kind: str, body: Spec, rejection: str, locate: Locate) -> FlagError:
-    """Converts ``rejection``, the engine's reason for rejecting an update of a service, secret or config, to an error
-    that points at the relevant line of a Compose file.
+    """Builds the error for a rejected update of a service, secret or config.
+
+    ``rejection`` is the engine's error message. The result points at the relevant line of a Compose file.
     """
     name = str(body.get("Name", ""))
     if kind != "service":
@@ -400,15 +404,17 @@ def _update_error(request: StackDeploy, kind: str, body: Spec, rejection: str, l
     if "mode change is not allowed" not in rejection:
         return located
     mode = "a job" if is_job(body) else "global" if replicas(body) is None else "replicated"
-    cause = ", as it does if another service waits for it to complete" if is_job(body) and not request.is_docker else ""
-    message = f"{name} would become {mode}{cause}, but Swarm cannot change the mode of a service"
+    message = f"{name} would become {mode}, but Swarm cannot change the mode of a service"
+    if is_job(body) and not request.is_docker:
+        message += " (a service becomes a job if another depends on it with service_completed_successfully)"
     return replace(located, message=message, suggestion=f"first run {command_line('docker service rm', name)}")
 
 
 def _has_credentials(call: CliRequest) -> bool:
-    """Whether an API request carries non-empty registry credentials.
+    """Returns whether an API request carries registry credentials.
 
-    With ``--with-registry-auth``, the CLI sends the header even if the user is not logged in.
+    The ``X-Registry-Auth`` header alone does not prove this. With ``--with-registry-auth``, the docker CLI sends that
+    header even if the user is not logged in.
     """
     try:
         auth = as_object(json.loads(base64.urlsafe_b64decode(call.headers.get("X-Registry-Auth", ""))))
@@ -430,9 +436,10 @@ async def _is_running(recorder: Recorder, id: str) -> bool:
 
 
 async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[CliRequest]) -> dict[str, str]:
-    """Returns a map from network name to swarm network ID, since Docker stores IDs in service specs.
+    """Maps network names to swarm network IDs. The docker CLI sends names, but stored service specs contain IDs.
 
-    Networks such as ``host`` need an extra request, because ``docker network ls`` shows only their node-local IDs.
+    A predefined network such as ``host`` needs an extra request, because ``docker network ls`` shows only its
+    node-local ID.
     """
     ids = {network["Name"]: network["Id"] for network in listed if network.get("Scope") == "swarm"}
     created = {nested(call.body, "Name") for call in writes if call.path == "/networks/create"}
@@ -448,8 +455,9 @@ async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Seque
 def _check_values(
     request: StackDeploy, writes: Sequence[CliRequest], networks: Sequence[Spec], api_version: str, locate: Locate
 ) -> None:
-    """Checks the API requests ``writes`` for values that the engine would reject. Raises one ``BadCommand`` that lists
-    all of them.
+    """Checks a deploy's API requests for values that the engine would reject.
+
+    Raises a single ``BadCommand`` that lists all the invalid values.
     """
     ingress = next((str(network["Name"]) for network in networks if network.get("Ingress")), "")
     errors = []
@@ -481,7 +489,8 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
 def _same_data(before: Spec, body: Spec) -> Spec:
     """Returns the spec to send when ``stack deploy`` updates an existing secret or config.
 
-    Leaves its content as it is, because Docker allows only the labels to change.
+    Docker allows only the labels to change. If the labels are the same, returns the current spec (``before``).
+    Otherwise returns the new spec (``body``) without its ``Data``.
     """
     return before if (before.get("Labels") or {}) == (body.get("Labels") or {}) else {**body, "Data": None}
 

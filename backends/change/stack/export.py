@@ -144,7 +144,10 @@ _Dumper.add_representer(str, _Dumper.represent_str)
 
 
 def _escaped(value: Any) -> Any:
-    """Escapes ``$``, which starts a variable in a compose file's values but not in its keys."""
+    """Replaces ``$`` with ``$$`` in all string values, so that docker does not read it as the start of a variable.
+
+    Dict keys are left unchanged, because docker does not expand variables in a compose file's keys.
+    """
     if isinstance(value, dict):
         return {key: _escaped(member) for key, member in value.items()}
     if isinstance(value, list):
@@ -238,9 +241,9 @@ class _Writer:
         return self._keys[identity]
 
     def _unique(self, values: Sequence[Any] | None, what: str) -> list[Any]:
-        """Returns ``values`` without duplicates, which the compose schema forbids.
+        """Removes duplicates from ``values``, because the compose schema forbids duplicates.
 
-        If there were duplicates, adds a note to ``self.lost``, the list of what the export leaves out.
+        If any are removed, adds ``duplicate <what>`` to the list of settings that were not exported.
         """
         unique = [value for index, value in enumerate(values or ()) if value not in (values or ())[:index]]
         self.lost += [f"duplicate {what}"] if len(unique) != len(values or ()) else []
@@ -301,13 +304,16 @@ class _Writer:
         if not any(variable == f"{name}=" for name, variable in last.items()):
             return list(last.values())
         # The CLI replaces an empty value with the caller's variable of that name, but no variable is named ``NAME=``.
-        self.comments.append('Empty variables are written as "NAME=: null". To set a value, write "NAME: value".')
+        self.comments += [
+            'Empty variables are written as "NAME=: null", so that docker does not fill them from your shell.',
+            'To set a value, write "NAME: value".',
+        ]
         parts = (variable.partition("=") for variable in last.values())
         return {name if value else name + equals: value or None for name, equals, value in parts}
 
     def _hosts(self, lines: Sequence[str], service: str) -> list[str]:
         hosts = [f"{name}:{words[0]}" for words in map(str.split, lines) for name in words[1:]]
-        self.lost += [f"the grouping of host names in /etc/hosts of {service}"] if len(hosts) != len(lines) else []
+        self.lost += [f"which host names share a line in /etc/hosts of {service}"] if len(hosts) != len(lines) else []
         return self._unique(hosts, f"hosts of {service}")
 
     def _healthcheck(self, check: Spec | None) -> Spec:
@@ -373,9 +379,9 @@ class _Writer:
         }
 
     def _may_be_assigned(self, text: str) -> bool:
-        """Returns whether the subnet ``text`` may have been chosen automatically, from the swarm's address pool.
+        """Returns whether the swarm may have chosen a subnet automatically, from its address pool.
 
-        This is a guess, because the API does not say whether the swarm or the user chose a subnet.
+        ``text`` is the subnet in CIDR notation. The result is a guess, because the API does not say who chose a subnet.
         """
         subnet = ipaddress.ip_network(text, strict=False)
         pools = (
@@ -431,7 +437,7 @@ class _Writer:
 
 
 def _has_custom_gateway(pool: Spec) -> bool:
-    """Checks whether the gateway differs from Docker's default, the first address of the subnet."""
+    """Returns whether a network's IPAM pool has a gateway other than the default, the subnet's first address."""
     if not pool.get("Gateway") or not pool.get("Subnet"):
         return False
     return bool(pool["Gateway"] != str(ipaddress.ip_network(pool["Subnet"], strict=False).network_address + 1))

@@ -71,7 +71,7 @@ class DemoRecording:
     def versions(
         self, kind: Kind, since: float, until: float
     ) -> Sequence[tuple[float, str, Node | Service | Task | Container | None]]:
-        """Returns no past object versions, because the simulated engines still report all of this history."""
+        """Returns an empty change history. The demo's timeline gets its history from the simulated engines instead."""
         return ()
 
     def manager_problems(self, since: float, until: float) -> Sequence[tuple[float, str]]:

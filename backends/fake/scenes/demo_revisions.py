@@ -1,6 +1,7 @@
 """Creates the deploy history (revisions) of the demo's ``shop`` stack.
 
-This module builds the configs itself because ``backends.change``, which normally does so, is slow to import.
+Each revision is stored as a swarm config. ``backends.change`` normally builds these configs, but it is slow to import,
+so this module builds them itself.
 """
 
 from __future__ import annotations

@@ -78,7 +78,10 @@ class FakeShell:
         return self.code
 
     async def run_argv(self, argv: list[str]) -> int:
-        """Runs one command without shell parsing and returns its exit code. The ``exit`` command raises ``Exit``."""
+        """Runs one command without shell parsing, and returns its exit code.
+
+        Raises ``Exit`` if the command is ``exit``.
+        """
         # No shell has parsed these arguments, so dollar signs are literal.
         self.code, text = await self._command([word.replace("$", _LITERAL) for word in argv], "")
         self.show(text)

@@ -49,10 +49,11 @@ class LineContext:
     """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""
 
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
-        """Returns the ``ActionContext`` for running a typed command on the objects ``targets``.
+        """Returns the ``ActionContext`` for a command that was typed at the ``:`` prompt.
 
-        If they are not the selected rows, the current drill-down path is dropped. For example, typing ``db`` while
-        viewing the tasks of ``web`` does not show ``db`` as a child of ``web``.
+        ``targets`` are the objects that the command acts on. If any of them is not a selected row, the context omits
+        the parent objects of the current view. For example, typing ``db`` while viewing the tasks of ``web`` must not
+        show ``db`` as a child of ``web``.
         """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments, contexts=self.contexts)
@@ -60,7 +61,7 @@ class LineContext:
 
 @dataclass(frozen=True, slots=True)
 class ParsedCommand:
-    """A parsed ``:`` line. Run it with ``command.action.run(command.context)``."""
+    """A parsed command from the ``:`` prompt. Run it with ``command.action.run(command.context)``."""
 
     action: ActionSpec
     context: ActionContext
@@ -111,7 +112,7 @@ def verbs(keymap: Keymap) -> dict[str, list[ActionSpec]]:
 def kinds_of(actions: Sequence[ActionSpec]) -> tuple[Kind, ...]:
     """Returns the kinds of object, such as services, that at least one of ``actions`` applies to.
 
-    They are in the order in which to search them for a name that the user typed.
+    The kinds are sorted in lookup order: a name that the user typed is searched for in the first kind first.
     """
     taken = frozenset(kind for action in actions for kind in action.kinds)
     return tuple(kind for kind in NAMED if kind in taken)

@@ -1,4 +1,4 @@
-"""Formats the text of the cluster's timeline: incidents, such as a node reboot, and periods with missing data."""
+"""Formats the incidents in the cluster's timeline, such as a node reboot. Also formats notes on missing data."""
 
 from __future__ import annotations
 
@@ -55,8 +55,10 @@ def start_text(incident: Incident, now: float) -> str:
 def possible_oom_nodes(incident: Incident, unread: Mapping[str, str]) -> list[str]:
     """Returns the names of the nodes whose kernel log could show whether an incident was an OOM kill.
 
-    The list is empty unless the incident's cause is exit code 137 (SIGKILL). ``unread`` maps the ID of each node whose
-    logs have not been read to its name. Only such nodes are returned, and only if the incident involves them.
+    The list is empty unless the incident's cause is exit code 137 (SIGKILL).
+
+    ``unread`` holds the nodes whose logs have not been read, as ``{ID: name}``. An unread node is returned if the
+    incident involves it.
     """
     if "exit 137" not in incident.cause:
         return []
@@ -82,9 +84,9 @@ def period(start: float, end: float, now: float) -> str:
 
 
 def incident_sheet(incident: Incident, names: Sequence[str], ctx: RenderContext, cells: int) -> Sheet:
-    """Renders an incident's title, time, cause and effects, but not the log lines and events that are its evidence.
+    """Renders an incident's title, time, cause and effects. The supporting log lines and events are left out.
 
-    ``names`` are the names of the nodes and services that the incident involves.
+    ``names`` lists the nodes and services that the incident involves.
     """
     sheet = Sheet(ctx, cells)
     sheet.text(incident_symbol(incident), (incident.title, "strong bold"), hang=2)

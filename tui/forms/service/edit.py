@@ -80,7 +80,10 @@ def _stored(view: FormView) -> StoredService | None:
 
 
 def _update(view: FormView, desired: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the ``service update`` request that changes the service to match the form, or returns the errors."""
+    """Builds the ``service update`` request that makes the service match the form.
+
+    Returns errors instead if the service has not loaded yet, or if the change cannot be made with an update.
+    """
     stored = _stored(view)
     if stored is None or not isinstance(desired, ServiceCreate):
         return (FlagError("The service is still loading."),)
@@ -103,7 +106,7 @@ def specs(view: FormView, desired: Request) -> tuple[Spec, Spec] | None:
 
 
 def _applied(stored: StoredService, options: OptionSet, environment: CommandEnvironment, snapshot: Snapshot) -> Spec:
-    """Returns the spec that the service ``stored`` would have after ``service update`` with ``options``.
+    """Returns the spec that a service would have after ``docker service update`` with the given options.
 
     Raises ``BadCommand`` or ``BadValue`` if the options are invalid.
     """
@@ -188,7 +191,7 @@ def _difference(change: FieldChange, what: str, cells: int) -> list[Line]:
 
 
 def _shown(change: FieldChange) -> tuple[str, str]:
-    """Formats a change's old and new values in readable units, without secrets."""
+    """Formats the old and new values of a changed service setting. Uses readable units, and redacts secrets."""
     path = change.path
     values = (change.before, change.after)
     last = path[-1] if path else ""
@@ -223,9 +226,9 @@ def _pair(values: tuple[Any, Any], show: Callable[[Any], str]) -> tuple[str, str
 
 
 def _change_label(change: FieldChange, names: dict[str, str]) -> str:
-    """Returns the label for a changed service setting, without a repeated name.
+    """Returns the label for a changed service setting. If the label has the same name twice, one is dropped.
 
-    For example, a secret mounted under its own name is ``secret db_password``, not ``secret db_password db_password``.
+    For example, ``secret db_password db_password`` (a secret and its file name) becomes ``secret db_password``.
     """
     noun, _, rest = change.label(names).partition(" ")
     first, _, second = rest.partition(" ")

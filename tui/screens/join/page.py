@@ -107,9 +107,10 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._unavailable = f"{error} {error.hint}".strip()
 
     def _changed(self) -> None:
-        """Redraws the page when the list of machines that are joining the swarm changes.
+        """Redraws the page after a change to the list of machines that are joining the swarm.
 
-        Also tells the user once how each join ended, even if they are on another page.
+        Also announces the result of each finished join. Each result is announced once, even if the user is on another
+        page.
         """
         for row in self._rows:
             if row.progress is not None and self._announced.get(row.id) != row.status:

@@ -75,8 +75,9 @@ class DescribePage(InspectPage):
         return ABSENT if ctx.replay else GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """Returns whether all Docker objects of the type ``kind`` have been loaded. Only then does a missing object
-        mean that it was removed.
+        """Returns whether all Docker objects of one kind have been loaded.
+
+        Until they have, an object that is missing from the snapshot may still exist.
         """
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:
