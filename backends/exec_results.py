@@ -45,7 +45,7 @@ class ExecResult:
 
     @property
     def label(self) -> str:
-        """A label such as ``web.2 on worker1``."""
+        """Where the command ran, for display, such as ``web.2 on worker1``."""
         return f"{self.name} on {self.node}" if self.node else self.name
 
 
@@ -75,10 +75,10 @@ def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
 
 
 def worst(results: Sequence[ExecResult], any_skipped: bool) -> int:
-    """Returns the overall exit code of a command that ran in several replicas or on several nodes.
+    """Returns the highest exit code of a command that ran in several replicas or on several nodes.
 
-    This is the highest of their exit codes. If that is 0 but unreachable replicas or nodes were skipped
-    (``any_skipped``), returns 3.
+    ``any_skipped`` is true if some replicas or nodes were unreachable. In that case, a result of 0 is replaced by 3,
+    which means "incomplete".
     """
     code = max((result.effective_code for result in results), default=0)
     return code or (_EXIT_INCOMPLETE if any_skipped else 0)
@@ -99,7 +99,7 @@ class DemuxedSession(Protocol):
     """An exec session with separate stdout and stderr, which Docker provides when no TTY is allocated."""
 
     async def read_stream(self) -> tuple[str, bytes]:
-        """Returns the stream name (``stdout`` or ``stderr``) and the next chunk, which is empty at EOF."""
+        """Reads the command's next output chunk. Returns (``stdout`` or ``stderr``, data); the data is empty at EOF."""
         ...
 
 

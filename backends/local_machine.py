@@ -45,7 +45,10 @@ async def _start(command: str, *, stdin: int, stderr: int) -> subprocess.Process
 
 
 async def _kill(process: subprocess.Process) -> None:
-    """Kills a process and its process group, unless it has exited, and waits for it."""
+    """Kills a process and its process group, then waits for the process to exit.
+
+    No signal is sent if the process has already exited.
+    """
     if process.returncode is None:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
@@ -128,9 +131,13 @@ class LocalSession:
 def why_not_local(
     endpoint: str, engine: EngineInfo | None, host: str, needs: HostResource = HostResource.PROCESSES
 ) -> str:
-    """Returns why the Docker engine cannot be treated as local, or ``""`` if it can.
+    """Returns why dnet-tui cannot treat the Docker engine as running on this machine, or ``""`` if it can.
 
-    A unix socket is no proof: ``ssh -L`` can forward one from another machine.
+    ``host`` is this machine's host name. It must match the engine's host name, because even a unix socket may be
+    forwarded from another machine by ``ssh -L``.
+
+    ``needs`` matters only if dnet-tui runs in a container. It is the host resource that the container must have access
+    to.
     """
     if not endpoint.startswith("unix:"):
         return "reached through the Docker TCP API, not over SSH"

@@ -76,7 +76,10 @@ def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
 
 
 def _from_proc(peer: Address, local: Address) -> tuple[int, int] | None:
-    """Finds a socket's UID and inode by scanning the socket tables in ``/proc``."""
+    """Returns (owner's UID, inode) of the TCP socket that is connected from ``peer`` to ``local``.
+
+    Scans the socket tables in ``/proc``. Returns ``None`` if there is no such socket.
+    """
     wanted = [(parse_address(ip_address(end[0]).packed.hex(), "big"), end[1]) for end in (peer, local)]
     port = f":{peer[1]:04X}"
     for table in ("tcp", "tcp6"):

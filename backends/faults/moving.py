@@ -29,10 +29,13 @@ def unused_name(snapshot: Snapshot, name: str) -> str:
 def with_move(
     fault: NetworkFault, snapshot: Snapshot, network: Network, subnet: str = "", option: tuple[str, str] | None = None
 ) -> NetworkFault:
-    """Adds a fix to the problem report ``fault``: replace ``network`` with a copy that has another subnet or option.
+    """Returns the problem report ``fault`` with a fix added: commands that replace ``network`` with a corrected copy.
 
-    The fix creates the copy and moves all services and containers to it. If that would need commands on several nodes,
-    or too many commands, only a hint is added. Docker's built-in networks get neither.
+    The copy gets the given ``subnet`` or driver ``option``. The commands create the copy and move all services and
+    containers to it.
+
+    If the move would need too many commands, or commands on several nodes, a hint is added instead of the fix. For
+    Docker's built-in networks, ``fault`` is returned unchanged.
     """
     index, name = relations(snapshot), unused_name(snapshot, network.name)
     options = {key: value for key, value in network.options.items() if key not in (_VXLAN_ID, _BRIDGE_NAME)}

@@ -57,7 +57,10 @@ def remedy(hit: RuleHit, rules: Rules) -> RuleFix:
 
 
 def deletes(hit: RuleHit) -> bool:
-    """Returns whether the fix for a firewall rule is to delete it, rather than to add an accept rule before it."""
+    """Returns whether a firewall rule that interferes with a packet should be deleted.
+
+    If not, the fix is to insert an accept rule before the interfering rule.
+    """
     is_drop = hit.rule.effect in (RuleEffect.DROP, RuleEffect.REJECT)
     return not is_drop or (is_narrow(hit.chain, hit.rule) and not hit.is_innocent)
 
@@ -65,8 +68,9 @@ def deletes(hit: RuleHit) -> bool:
 def _opening(hit: RuleHit, container_subnets: Sequence[str]) -> Opening:
     """Returns the traffic that a new accept rule must match to let a blocked packet through.
 
-    The match is as narrow as possible, but avoids container addresses where it can, because they change when a
-    container is replaced. The local address of incoming or outgoing traffic is left unspecified.
+    The match is as narrow as possible, with two exceptions. A container's address is usually widened to its subnet,
+    because the address changes when the container is replaced. For traffic to or from the machine itself, the machine's
+    own address is left out.
     """
     packet = hit.packet
     if packet.is_discovery:
@@ -92,8 +96,8 @@ def _opening(hit: RuleHit, container_subnets: Sequence[str]) -> Opening:
 def _edit(chain: Chain, verb: str, *words: str) -> str:
     """Returns the nft or iptables command that inserts a rule into ``chain``, or deletes a rule from it.
 
-    ``verb`` is ``insert`` or ``delete``, and ``words`` are the rule's arguments. Returns an empty string if the names
-    or arguments could be used to inject commands.
+    ``verb`` is ``insert`` or ``delete``. ``words`` holds the rule's arguments. Returns an empty string if the table
+    name, the chain name or an argument could inject another command.
     """
     if chain.program == "nft":
         is_safe = _NFT_NAME.fullmatch(chain.table) and _NFT_NAME.fullmatch(chain.name)
@@ -118,7 +122,10 @@ def delete_command(chain: Chain, rule: FirewallRule) -> str:
 
 
 def insert_words(chain: Chain, *words: str) -> str:
-    """Returns the command that inserts a rule at the top of ``chain``. ``words`` are its nft or iptables arguments."""
+    """Returns the command that inserts a rule at the top of ``chain``.
+
+    ``words`` is the new rule, as nft or iptables arguments.
+    """
     return _edit(chain, "insert", *words)
 
 
@@ -195,10 +202,10 @@ def _ufw_file(hit: RuleHit, files: Mapping[str, str]) -> str:
 
 
 def _ufw(hit: RuleHit, opening: Opening, files: Mapping[str, str], file: str) -> RuleFix:
-    """Returns the fix for a rule that ufw manages.
+    """Returns the commands that stop a ufw firewall rule from blocking a packet.
 
-    ``files`` holds the contents of ufw's rule files. ``file`` names the hand-edited file that defines the rule, such as
-    ``before.rules``, or is empty.
+    ``opening`` is the traffic to allow. ``files`` maps the names of ufw's rule files to their contents. If the rule
+    comes from a hand-edited file, such as ``before.rules``, then ``file`` is that file's name; otherwise it is empty.
     """
     chain, user_rules = hit.chain, files.get("user.rules", "") + files.get("user6.rules", "")
     is_users = "-user-" in chain.name

@@ -89,7 +89,10 @@ def _traefik(
 
 
 def _flags(words: Sequence[str]) -> dict[str, str]:
-    """Parses ``--name=value``, ``--name value`` and ``--name``."""
+    """Parses command-line arguments into a dict from lowercase flag name to value.
+
+    Accepts ``--name=value`` and ``--name value``. A bare ``--name`` gets the value ``true``.
+    """
     flags = {}
     for word, following in zip(words, (*words[1:], "-"), strict=False):
         if word.startswith("-"):

@@ -94,10 +94,11 @@ def _decoder(kind: Any) -> msgspec.msgpack.Decoder[Any]:
 
 
 def _check(values: Sequence[Any]) -> int:
-    """Raises ``InvalidContent`` if any number nested in ``values`` is out of range. Returns the count of nested
-    objects.
+    """Raises ``InvalidContent`` if any number nested in ``values`` is NaN or exceeds ``MAX_INT`` or ``MAX_FLOAT``.
 
-    For speed, it checks one field across all values at a time, instead of one value at a time.
+    Returns the number of objects nested in ``values``, so that the caller can reject a recording with too many.
+
+    For speed, each field is checked across all values at once.
     """
     count, kinds = 0, set(map(type, values))
     for kind in kinds:
@@ -118,7 +119,11 @@ def _check(values: Sequence[Any]) -> int:
 
 @cache
 def _fields_to_check(kind: type) -> tuple[list[attrgetter[Any]], list[attrgetter[Any]]]:
-    """Returns two lists of getters for a class: for fields that may contain numbers, and for collections of strings."""
+    """Returns getters for the fields of the class ``kind`` that ``_check`` must validate after decoding.
+
+    The first list covers the fields that may contain numbers, which are range-checked. The second list covers the
+    collections of strings, whose items are only counted.
+    """
     hints = get_type_hints(kind).items()
     nested = [attrgetter(name) for name, hint in hints if hint not in (str, bool, *_TEXTS)]
     return nested, [attrgetter(name) for name, hint in hints if hint in _TEXTS]

@@ -1,4 +1,7 @@
-"""Records on which nodes the user has allowed dnet-tui to start its relay service, and with which images."""
+"""Records on which nodes the user allows dnet-tui to run its relay service, and with which images.
+
+The relay service is a temporary swarm service through which dnet-tui reaches nodes without SSH.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,9 @@ from backends.model import Node
 
 @dataclass(frozen=True, slots=True)
 class Consent:
-    """The nodes on which the user allows dnet-tui to start a relay task, and the images that those tasks may use.
+    """The nodes and images that the user has approved for the relay service, which reaches nodes without SSH.
 
-    The default allows nothing.
+    ``Consent()`` without arguments approves nothing.
     """
 
     automatic: bool = False
@@ -28,9 +31,9 @@ class Consent:
     """
 
     def adding(self, plans: Sequence[RelayPlan], node_ids: Collection[str]) -> Consent:
-        """Returns a copy that also includes ``plans``, which the user has just confirmed.
+        """Returns a copy of this consent, extended by the nodes and images that the user has just approved.
 
-        ``node_ids`` are the IDs of all nodes in the swarm.
+        Each item of ``plans`` names one node and its image. ``node_ids`` holds the IDs of all nodes in the swarm.
         """
         agreed = {**self.plans, **{plan.node_id: plan for plan in plans}}
         return replace(self, plans=agreed, left_out=frozenset(self.left_out if self.plans else node_ids) - set(agreed))
@@ -39,16 +42,18 @@ class Consent:
         return self.automatic or (bool(self.plans) and node_id not in self.left_out)
 
     def images(self, node_id: str) -> set[str]:
-        """Returns the images that the user has allowed a node to pull for its relay task."""
+        """Returns the images that the user allows a node to pull, so that dnet-tui can reach it without SSH."""
         if (own := self.plans.get(node_id)) is not None and own.image:
             return {own.image} if own.may_pull else set()
         return {self.relay_image, *(plan.image for plan in self.plans.values() if plan.may_pull)} - {""}
 
     def image_for(self, plan: RelayPlan, node: Node, last_id: str = "") -> str:
-        """Returns the image for the relay task on ``node``, or ``""`` if the user has not allowed any usable image.
+        """Returns the image for the relay task, through which dnet-tui reaches ``node`` without SSH.
 
-        ``plan`` holds the currently proposed image. ``last_id`` is the ID of the image that the node's previous relay
-        task used. An image ID is always allowed, because it never causes a pull.
+        Returns ``""`` if the user has not approved any usable image. Only an image that may be pulled needs approval.
+
+        ``plan`` holds the currently proposed image. ``last_id`` is the image ID of the node's previous relay task. An
+        image ID needs no approval, because Docker cannot pull by ID.
         """
         if plan.image and not plan.may_pull:
             return plan.image

@@ -1,4 +1,7 @@
-"""Chooses the image for dnet-tui's relay task on a node, and explains why a node cannot run that task."""
+"""Chooses the image for a node's relay task, and explains why a node cannot run that task.
+
+A relay task is a temporary swarm task through which dnet-tui reaches a node without SSH.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ _EXITS = {
 
 
 class RelayFailed(Unreachable):
-    """Raised if dnet-tui could not connect to a node through its relay service.
+    """Raised if dnet-tui could not reach a node through the relay service, its temporary substitute for SSH.
 
     ``reason`` completes a sentence that starts with "the node", such as ``has no sshd``. If ``lasting`` is true, the
     connection is not retried until the user asks for it.
@@ -31,9 +34,9 @@ class RelayFailed(Unreachable):
 
 
 class RouteFailed(RelayFailed):
-    """Raised if a node's relay task could not connect to the relay container on the manager.
+    """Raised if dnet-tui's relay task on a node could not connect to the relay container on the manager.
 
-    The other network (host or overlay) may still work.
+    A relay task can connect over the host network or over an overlay network. If one fails, the other may still work.
     """
 
     def __init__(self, detail: str = "", hint: str = "") -> None:
@@ -42,17 +45,20 @@ class RouteFailed(RelayFailed):
 
 
 class ImageMissing(RelayFailed):
-    """Raised if a node does not have the image for its relay task, and cannot pull it."""
+    """Raised if a node lacks, and cannot pull, the image of the task that dnet-tui starts to reach it without SSH."""
 
     def __init__(self, image: str) -> None:
         super().__init__("lacks the image", "Set relay_image to an image that the node has or can pull.", detail=image)
 
 
 def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
-    """Chooses the image for the relay task on ``node``, or reports why the node cannot run such a task.
+    """Chooses the image for the relay task, through which dnet-tui reaches ``node`` without SSH.
 
-    The best choice is a running task's image that is pinned by digest, because it needs no pull. Otherwise, the images
-    in ``prefer`` take priority.
+    If the node cannot run a relay task, the result gives the reason instead.
+
+    The first choice is an image that is running on the node and pinned by digest, because it needs no pull. The other
+    candidates are ``relay_image``, then the images of the node's tasks. Candidates that are in ``prefer`` come before
+    the rest.
     """
     if problem := _problem(node):
         return RelayPlan(node.id, problem=problem[0], hint=problem[1])
@@ -64,7 +70,7 @@ def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Colle
     images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
     if not images:
         hint = "Set relay_image to any small image that the node has or can pull."
-        return RelayPlan(node.id, problem="has no image for the relay", hint=hint)
+        return RelayPlan(node.id, problem="has no task whose image the relay can reuse", hint=hint)
     image = min(images, key=lambda image: image not in prefer)
     return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"))
 
@@ -87,9 +93,10 @@ def _problem(node: Node) -> tuple[str, str] | None:
 
 
 def task_failure(task: Task, last_output: str) -> RelayFailed | None:
-    """Returns an error if the state of a relay task shows that it will never connect to the manager, else ``None``.
+    """Returns the error for a relay task that has failed, or ``None`` if the task may still connect to the manager.
 
-    ``last_output`` is the last line of the task's log.
+    A relay task is the swarm task through which dnet-tui reaches a node without SSH. ``last_output`` is the last line
+    of the task's log.
     """
     if task.exit_code == specs.NO_ROUTE:
         return RouteFailed()

@@ -82,7 +82,7 @@ class ReplayedEvents:
 
 
 class ReplayedTraffic(ConnectionTable):
-    """The recorded network connections at the time being replayed."""
+    """The connections between containers and hosts, as recorded at the time that the replay shows."""
 
     def __init__(self, moment: ReplayedMoment) -> None:
         super().__init__()
@@ -116,17 +116,20 @@ class ReplayCluster:
 
     @property
     def spans(self) -> Spans:
-        """The (start, end) of each recorded period, as read by the last ``move``."""
+        """The (start, end) of each period that the recording covers. Refreshed whenever ``move`` is called."""
         return self.moment.spans
 
     def clock(self) -> float:
         return self.moment.at
 
     async def move(self, at: float, steps: Sequence[TimeStep] = (), *, settle: bool = False) -> ReplayedMoment:
-        """Jumps to the recorded time ``at``, then applies ``steps``, such as "one event back".
+        """Moves the replay to the time ``at``, then applies ``steps``, such as "one event back".
 
-        If reading raises ``BackendError``, the replay stays where it was. Subscribers are not notified, because all
-        data changes at once; the caller must redraw.
+        Set ``settle`` if ``at`` is the time of a Docker event. The replay then goes to the slightly later time at which
+        the event's effect was recorded.
+
+        Subscribers are not notified, so the caller must redraw everything. If reading the recording raises
+        ``BackendError``, the replay stays where it was.
         """
         graphs = tuple(self._graphs)[:_MAX_GRAPHS]
         self._show(await self._read(lambda recording: read_moment(recording, at, steps, graphs, settle=settle)))

@@ -46,7 +46,10 @@ class Difference(Struct, frozen=True):
 
 
 class NotCompared(Struct, frozen=True):
-    """A type of object that could not be compared, because it was not loaded at one of the two times (``side``)."""
+    """A type of Docker object that could not be compared between two cluster states, because one state lacks the data.
+
+    ``side`` says which state lacks it.
+    """
 
     kind: Kind
     side: Literal["before", "after"]
@@ -89,7 +92,10 @@ def _is_listed(state: Snapshot, kind: Kind) -> bool:
 
 
 def _unread_nodes(state: Snapshot, kind: Kind) -> set[str]:
-    """Returns the IDs of the nodes whose containers or local networks (``kind``) are missing or stale in ``state``."""
+    """Returns the IDs of the nodes for which ``state`` has no up-to-date list of the object type ``kind``.
+
+    The result is empty unless ``kind`` is a type that each node lists separately: containers or networks.
+    """
     if kind not in _PER_NODE:
         return set()
     live = {node_id for node_id, link in state.links.items() if link.state is LinkState.LIVE}
@@ -115,7 +121,10 @@ def _differences(before: Snapshot, after: Snapshot, kind: Kind, unread: set[str]
 
 
 def _knows(state: Snapshot, node_id: str) -> bool:
-    """Returns whether ``state`` has enough data to tell if a node exists. A worker, for example, cannot list nodes."""
+    """Returns whether ``state`` has enough data to tell if the node ``node_id`` exists.
+
+    A state that was read from a worker may not, because a worker cannot list the swarm's nodes.
+    """
     return node_id == state.node_id or node_id in state.links or Kind.NODE in state.listed
 
 

@@ -31,9 +31,9 @@ _CONTAINER_CHANGES = ("create", "start", "die", "destroy", "pause", "unpause", "
 
 
 class SettledTimes:
-    """Finds times in a recording at which the objects' state has caught up with the Docker events.
+    """Finds the time in a recording at which the effect of a Docker event becomes visible in the recorded state.
 
-    The methods block.
+    The methods read the recording synchronously, so do not call them on the event loop.
     """
 
     def __init__(self, recording: RecordedHistory, spans: Spans) -> None:
@@ -43,15 +43,14 @@ class SettledTimes:
         """(Time of an event, time at which its effect was recorded) for the events near ``_covered``, oldest first."""
 
     def showing(self, at: float) -> float:
-        """Returns the time, at or shortly after ``at``, when the recorded state reflects the events that occurred at
-        ``at``.
-        """
+        """Given the time of a Docker event, returns the time at which the recorded state shows the event's effect."""
         return self._settled(min(at + _DELIVERY, self._span_of(at)[1]))
 
     def adjacent_event(self, at: float, step: int) -> float | None:
-        """Returns the time at which the recorded state reflects the next (``step`` 1) or previous (-1) Docker event.
+        """Finds the next or previous Docker event, and returns the time at which the recorded state shows its effect.
 
-        The search starts from ``at``. Returns ``None`` if there is no such event.
+        The search starts at the time ``at``. ``step`` is 1 to search forward, or -1 to search backward. Returns
+        ``None`` if there are no more events in that direction.
         """
         recorded: float | None = at
         while recorded is not None and (recorded := self._recording.adjacent_event(recorded, step)) is not None:
@@ -63,10 +62,10 @@ class SettledTimes:
         return next(((start, end) for start, end in self._spans if start <= at <= end), (at, at))
 
     def _settled(self, at: float) -> float:
-        """Returns the first time from ``at`` on when the recorded state reflects all Docker events so far.
+        """Advances the time ``at`` until the recorded state has caught up with all earlier Docker events.
 
-        That includes events that occur after ``at`` but before the result. It is at most ``MAX_LAG`` seconds after
-        ``at``.
+        Events that occur in the skipped interval must be caught up with too. The time advances by at most ``MAX_LAG``
+        seconds.
         """
         if not self._covered[0] <= at <= self._covered[1]:
             start, end = self._span_of(at)
@@ -94,9 +93,10 @@ class SettledTimes:
 
 
 def _is_result(event: Event, at: float, version: object) -> bool:
-    """Returns whether a recorded change to an object shows the effect of the Docker ``event`` for that object.
+    """Returns whether a recorded version of a Docker object shows the effect of ``event``.
 
-    ``version`` is the object as recorded at time ``at``, or ``None`` if it was removed at that time.
+    ``event`` must be about the same object. ``version`` was recorded at the time ``at``. It is ``None`` if the object's
+    removal was recorded instead.
     """
     if not isinstance(version, Task):
         return event.at <= at <= event.at + (MAX_LAG if event.type == "task" else _OBJECT_LAG)

@@ -209,9 +209,9 @@ def _ssh_home(home: Path) -> Path:
 
 
 def _is_host_independent(settings: SshSettings, host: str) -> bool:
-    """Returns whether ``settings``, the output of ``ssh -G host``, can be reused for other hosts.
+    """Returns whether the settings that ``ssh -G`` printed for ``host`` can be reused for other hosts.
 
-    It cannot if it holds a host-specific value, such as a ``ControlPath`` that contains the host's name.
+    They cannot be reused if any value is specific to the host, such as a ``ControlPath`` that contains its name.
     """
     name = host.lower()
     own = settings.get("hostname") == name

@@ -19,7 +19,7 @@ from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
 #: Label that is shown as the source of values from the user's per-node SSH settings.
 MAPPED = "your SSH settings"
 #: Label that is shown as the source of values taken from the SSH login to the manager.
-_FROM_SWARM = "the manager's SSH login"
+_FROM_SWARM = "your login to the manager"
 #: Maximum length of a jump chain; a longer one is taken to be a loop.
 _MAX_HOPS = 8
 _TOKEN = re.compile(r"%(.)")
@@ -85,8 +85,8 @@ class TargetResolver:
     ) -> Resolution:
         """Returns the SSH destinations to try for a swarm node, best first. Raises ``Unreachable`` on failure.
 
-        ``via`` is the manager's SSH destination. The manager is tried as a jump host if all else fails, and its user
-        name is the default for the node.
+        ``via`` is the SSH login to the swarm manager. The last destinations use the manager as a jump host. If no user
+        name is configured for the node, the user name from ``via`` is used.
         """
         name, mapping = mapping_of(self.mappings, hostname, node_id)
         overrides = mapping or NodeMapping()
@@ -153,9 +153,9 @@ class TargetResolver:
     ) -> SshTarget:
         """Returns the settings for an SSH login to ``host``. Raises ``Unreachable`` for an invalid host or user.
 
-        If ``user`` or ``port`` is not given, it comes from the SSH config. If the config sets no user either, the user
-        of ``via``, the manager's SSH destination, is used. ``origin`` is display text that says where ``host`` came
-        from.
+        ``user`` and ``port`` default to the values in the SSH config. ``via`` is the SSH login to the swarm manager.
+        Its user name is the fallback if the SSH config sets no user. ``origin`` is a label that tells the user where
+        ``host`` came from.
         """
         if not names.is_host(host):
             raise Unreachable(f"{host!r} is not a valid host name or address.")
@@ -167,7 +167,8 @@ class TargetResolver:
     ) -> SshTarget:
         """Returns the SSH destination for connecting to a node by its IP address.
 
-        If a ``Host`` block in the SSH config matches the node's host name, that block's user, port and keys are used.
+        ``named`` is the destination for connecting by host name, if there is one. If a ``Host`` block in the SSH config
+        matches that host name, the block's user, port and keys are used for the IP address too.
         """
         if named is not None and named.origin.rpartition(", Host ")[0] and not names.is_address(named.host):
             facts = tuple(

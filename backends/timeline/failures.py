@@ -183,7 +183,7 @@ class _FailureCollector:
             self._logged[failure.subject, line.node_id].append((line, failure))
 
     def count_thinned(self) -> None:
-        """Raises ``Failure.count`` to include the failures whose log lines were skipped as repetitive.
+        """Increases ``Failure.count`` to include the failures whose log lines were dropped as repetitive.
 
         Failures that are already known from another source, such as the task history, are not counted twice.
         """
@@ -230,10 +230,10 @@ class _FailureCollector:
         return bisect_left(times, at - _STOP_DELAY) < bisect_right(times, at + TOLERANCE)
 
     def _was_shut_down(self, task_id: str, code: int) -> bool:
-        """Returns whether a task's container exited because Swarm stopped it, based on its desired state or exit
-        code.
+        """Returns whether a task's container exited because Swarm stopped it.
 
-        This is needed because the engine keeps only 256 events, so the container's ``kill`` event may be gone.
+        The task's desired state decides, or the exit code if the task is no longer known. The container's ``kill``
+        event would be direct proof, but it may be gone, because the engine keeps only 256 events.
         """
         task = self._past.tasks.get(task_id)
         return bool(task_id) and (code in _STOPPED if task is None else task.desired_state != "running")
@@ -354,9 +354,11 @@ class _FailureCollector:
         return failure
 
     def _only_kill(self, node_id: str, at: float) -> Failure | None:
-        """Guesses which task an OOM kill hit, when the container ID in the kernel log is no longer known.
+        """Guesses which task failure an OOM kill caused, if the kernel log names a container that dnet-tui does not
+        know.
 
-        Returns the task failure with exit code 137 on that node at about time ``at``, if there is exactly one.
+        ``node_id`` and ``at`` are the node and time of the OOM kill. The candidates are the tasks on that node that
+        exited with code 137 at about that time. Returns ``None`` unless there is exactly one candidate.
         """
         candidates = [
             each for each in self._kills(node_id, at) if each.task is None and each.subject.kind is Kind.SERVICE

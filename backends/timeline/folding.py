@@ -89,10 +89,13 @@ def _is_in_period(past: Past, incident: Incident) -> bool:
 def _with_downtimes(
     past: Past, incidents: Sequence[Incident], downtimes: Mapping[str, list[Downtime]]
 ) -> Iterator[Incident]:
-    """Yields the incidents, with effects such as ``web was down for 48 s`` added.
+    """Yields the incidents, each with the service downtime that it caused added as an effect: ``web was down for 48
+    s``.
 
-    Each downtime is attributed to the last incident of that service that began before it. A long downtime that began
-    before the timeline's period, and has no such incident, becomes an incident of its own.
+    A service's downtime is attributed to the service's most recent incident at the start of the downtime.
+
+    If a service was already down when the timeline begins, there may be no earlier incident. A long downtime then
+    becomes an incident of its own.
     """
     of_service: dict[str, list[Incident]] = defaultdict(list)
     for incident in incidents:
@@ -162,10 +165,10 @@ def _safe(text: str) -> str:
 
 
 def _safe_observation(seen: Observation) -> Observation:
-    """Redacts secrets from a piece of evidence, and truncates its text.
+    """Redacts secrets from a piece of an incident's evidence, and truncates its text.
 
-    Text from the task history is not redacted again: ``Past.task_observation`` has done so with a cache, because
-    redacting is slow and thousands of tasks may have the same error.
+    Redacting is slow, so it is skipped for text from the task history, which ``Past.task_observation`` has already
+    redacted.
     """
     text = seen.text if seen.source == TASK_HISTORY else redacted_text(seen.text)
     return replace(seen, text=_shortened(text, _MAX_EVIDENCE_TEXT))

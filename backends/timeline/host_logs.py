@@ -146,7 +146,8 @@ class HostReport(Value, frozen=True, kw_only=True):
 def log_command(since: float, until: float, now: float, *, sudo: bool, root: str = "") -> str:
     """Returns the shell command that prints a node's boot time, and its dockerd and kernel logs for a period.
 
-    The times are by the node's clock. If ``sudo`` is true, sudo is used only for logs that the user cannot read.
+    ``since``, ``until`` and ``now`` must be times on the node's clock. ``sudo`` allows the command to use sudo for logs
+    that the user cannot read. ``root`` is put in front of the paths ``/var/log`` and ``/etc/docker``.
     """
     script, thin = (" ".join(text.split()) for text in (_SCRIPT, _THIN))
     period = max(0, int(since)), int(until) + 1, int(max(0, now - since) / 60) + 2

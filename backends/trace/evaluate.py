@@ -78,9 +78,10 @@ def report(evidence: Evidence) -> TraceReport:
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
     """Runs each check (DNS, virtual IP, VXLAN, port, ...) for one source and one destination, and picks the root cause.
 
-    The first failed check is the cause. Later failures may only be its effects, so they are marked as unknown. A node
-    or gossip problem becomes a mere warning if the connection works anyway, or if capturing a test packet along its
-    path proved a different cause.
+    The first failed check is normally the cause. Later failures might be side effects, so they are marked as unknown.
+
+    A failed check of the nodes' state or of Swarm's gossip is only a warning in two cases: the connection works anyway,
+    or a packet capture has shown a different cause.
     """
     outcomes = [check(pair) for check in checks]
     fate = pair.fate
@@ -103,11 +104,11 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
     for hop, fault in outcomes:
         if fault is not None and hop.name in non_blocking:
             remarks.append(fault)
-            hop = TraceHop(hop.name, HopResult.UNKNOWN, fault.message, ("this does not stop the connection",))
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, fault.message, ("this problem does not block the connection",))
         elif fault is not None and any(one.result is HopResult.FAIL for one in hops) and fault == root_fault:
-            hop = TraceHop(hop.name, HopResult.UNKNOWN, f"{hop.evidence}; caused by an earlier hop")
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, f"{hop.evidence}; caused by the earlier failure")
         elif fault is not None and root_fault not in (None, fault):
-            hop = TraceHop(hop.name, HopResult.UNKNOWN, "affected by an earlier failed hop", (hop.evidence,))
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, "may be a side effect of another failure", (hop.evidence,))
         elif fault is not None:
             root_fault = fault
         hops.append(hop)
@@ -165,7 +166,11 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath, cause: FaultCause) -> list[str]:
-    """Returns service pairs, such as ``web to db``, that a broken link between two nodes probably also affects."""
+    """Returns other service connections, such as ``web to db``, that probably fail for the same reason as a traced one.
+
+    ``first`` is the traced connection, which failed because of a network problem between its two nodes. The result
+    lists connections between services that run on the same two nodes.
+    """
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next((one.node_id for one in evidence.source.endpoints if one.name == first.source), "")
     target_node = next(

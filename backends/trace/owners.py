@@ -41,8 +41,9 @@ class DnsName:
 
     @property
     def spellings(self) -> tuple[str, ...]:
-        """All DNS names that resolve to this entry: ``web``, ``web.NETWORK`` and, for a service, both with ``tasks.``
-        in front.
+        """All the forms in which a container can look up this DNS name, in lower case.
+
+        These are ``NAME`` and ``NAME.NETWORK``. A service also has ``tasks.NAME`` and ``tasks.NAME.NETWORK``.
         """
         forms = (self.name.lower(), f"{self.name}.{self.network.name}".lower())
         return (*forms, *(TASKS + form for form in forms if self.key.kind is Kind.SERVICE))
@@ -54,11 +55,13 @@ def canonical(name: str) -> str:
 
 
 def owner_of(snapshot: Snapshot, address: str, client: TraceEndpoint) -> AddressOwner | None:
-    """Returns the service, task, container or node that ``client`` would reach at the IP ``address``, if any is known.
+    """Returns the service, task, container or node that ``client`` would reach at the given IP address.
 
-    Several may have the address, since bridge addresses such as 172.17.0.2 repeat on every node. Owners on the client's
-    own networks are preferred, then nodes, then containers on the client's node. Returns ``None`` if the address is
-    used only on other nodes' bridges, and more than once.
+    An address can have several owners, because bridge addresses such as 172.17.0.2 repeat on every node. Owners on the
+    client's own networks are preferred, then nodes, then containers on the client's node.
+
+    Returns ``None`` if no owner is known. Also returns ``None`` if there are several owners and all are on the bridges
+    of other nodes.
     """
 
     def distance(owner: AddressOwner) -> int:
@@ -99,9 +102,10 @@ def _owners(snapshot: Snapshot, address: str, client_node: str) -> Iterator[Addr
 
 
 def node_with(routes: KnownRoutes, address: str, client: TraceEndpoint) -> str:
-    """Returns the ID of the node that has the IP ``address`` on an interface; empty if no node has it.
+    """Returns the ID of the node that has the given IP address on one of its interfaces, or ``""`` if no node has.
 
-    If several nodes have it, returns the client's node if that is one of them, and otherwise an empty string.
+    ``client`` is the container or node that connects to the address. If several nodes have the address, only the
+    client's own node can be the result.
     """
 
     def has_address(machine: NodeRoutes) -> bool:
@@ -115,7 +119,10 @@ def node_with(routes: KnownRoutes, address: str, client: TraceEndpoint) -> str:
 
 
 def past_owner(snapshot: Snapshot, address: str, client: TraceEndpoint) -> Task | None:
-    """Returns the most recently stopped task that had the IP ``address`` on one of the client's networks."""
+    """Returns the most recently stopped task that had the given IP address.
+
+    ``client`` is the container or node that connects to the address. Only its networks are searched.
+    """
     ended = (task for task in snapshot.tasks.values() if task.is_over)
     owners = (task for task in ended if client.addresses.keys() & _networks_with(task, address))
     return max(owners, key=lambda task: task.since or 0.0, default=None)
@@ -126,7 +133,10 @@ def _networks_with(task: Task, address: str) -> list[str]:
 
 
 def _is(address: str, text: str) -> bool:
-    """Returns whether ``text``, such as ``10.0.0.5/24``, has the IP ``address``, in any IPv6 notation."""
+    """Returns whether two IP addresses are equal, even if they use different IPv6 notations.
+
+    ``text`` may have a prefix length, as in ``10.0.0.5/24``, which is ignored.
+    """
     text = text.partition("/")[0]
     return text == address or (":" in text and ":" in address and read_address(text) == read_address(address))
 

@@ -152,9 +152,10 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
 
 
 def relays(routes: KnownRoutes, fate: PacketFate) -> tuple[str, ...]:
-    """Returns the IDs of other swarm nodes through which a test packet may have continued after it left its node.
+    """Returns the IDs of other swarm nodes that may have routed a test packet after the last node that captured it.
 
-    A node qualifies if it has the packet's next-hop address, or has a VM bridge whose subnet contains that address.
+    A node qualifies if it has the packet's next-hop address. It also qualifies if that address is in the subnet of one
+    of its bridges for virtual machines, such as ``virbr0``.
     """
 
     def is_relay(link: HostInterface) -> bool:
@@ -175,10 +176,12 @@ def _all_addresses(evidence: Evidence, endpoint: TraceEndpoint) -> set[str]:
 
 
 def size_tests(evidence: Evidence) -> dict[tuple[str, str], list[SizeTest]]:
-    """Plans the MTU tests (full-size pings) for each working connection, by (source name, destination address).
+    """Plans the MTU tests (full-size pings) for each working connection.
 
-    The return direction gets its own pings. Ping replies do not test it, because they may be fragmented, unlike TCP
-    segments.
+    The result is keyed by (source name, destination address).
+
+    Pings are also sent in the return direction. Ping replies would not reveal an MTU problem there, because replies may
+    be fragmented, unlike TCP segments.
     """
     tests: dict[tuple[str, str], list[SizeTest]] = {}
     returning: set[tuple[str, str]] = set()
@@ -206,10 +209,12 @@ def size_tests(evidence: Evidence) -> dict[tuple[str, str], list[SizeTest]]:
 
 
 def length_filtered(evidence: Evidence, containers: Iterable[Rules]) -> list[SuspectPath]:
-    """Returns a few working TCP connections to examine further, if any firewall rule matches on packet length.
+    """Picks a few working TCP connections whose packets should be captured to find rules that drop large segments.
 
-    Such a rule could drop large TCP segments. The other tests would miss that, because pings are not TCP and the test
-    connections send no data. ``containers`` holds the firewall rules inside the containers.
+    The result is empty unless some firewall rule matches on packet length. ``containers`` holds the firewall rules
+    inside the containers; the nodes' rules come from ``evidence``.
+
+    The usual tests would miss such a rule: the MTU test uses ICMP, and the connection test sends no data.
     """
     rules = (*containers, *(one.firewall for one in evidence.view.nodes.values()))
     if not any(" length " in text for one in rules for text in (one.nftables, *one.iptables.values())):
@@ -228,9 +233,10 @@ def _opened(evidence: Evidence, wanted: Callable[[ConnectResult], bool]) -> list
 
 
 def lost_size(evidence: Evidence, test: SizeTest) -> int:
-    """Returns the size of a full-size ping that was silently dropped, although a small ping got a reply; otherwise 0.
+    """Returns the packet size at which an MTU test was silently dropped, or 0 if the test found no such problem.
 
-    If an ICMP error reported a smaller path MTU, the ping of that size is the one that counts.
+    The test fails if a small ping gets a reply but a full-size ping times out. If an ICMP error reported a smaller path
+    MTU, "full-size" means that smaller size.
     """
     small, full = evidence.ping(test.sender, test.address), evidence.ping(test.sender, test.address, test.size)
     if full is not None and full.mtu:  # path MTU discovery works

@@ -13,9 +13,9 @@ _SERVICE = frozenset({Kind.SERVICE})
 
 
 def _keys(context: ActionContext) -> tuple[Key, ...]:
-    """Returns the IDs (``Key``) of the selected services.
+    """Returns the keys of the selected services.
 
-    If no service is selected, returns the ID of the service that the current page is about, if any.
+    If no service is selected, falls back to the service that the current page shows, if any.
     """
     rows = tuple(key for key in context.targets if key.kind is Kind.SERVICE)
     return rows or tuple(key for key in context.location.scope if key.kind is Kind.SERVICE)[-1:]

@@ -56,7 +56,11 @@ class OpenClusters:
     # Opening
 
     def screen_mounted(self) -> None:
-        """Draws the updates that arrived before the main screen was mounted, and opens the other contexts."""
+        """Finishes startup once the main screen is mounted.
+
+        Draws the cluster updates that have arrived so far. Then opens any additional Docker contexts that were
+        requested at startup.
+        """
         self._mounted = True
         self.current.redraw()
         for name in self._others:
@@ -74,8 +78,9 @@ class OpenClusters:
             workspace.show_message(f"context {name}")
 
     def open_demo(self, reason: str = "") -> None:
-        """Switches to the simulated demo cluster. The current cluster is closed if connecting to it has only ever
-        failed.
+        """Switches to the simulated demo cluster.
+
+        Also closes the current cluster if dnet-tui has tried to connect to it and never succeeded.
         """
         origin = self.current
         if origin.session.demo:
@@ -87,10 +92,10 @@ class OpenClusters:
             self._close(origin)
 
     def open_replay(self, live: Workspace, session: Session, start: Location) -> None:
-        """Opens ``session``, a replay of the recorded history of the cluster ``live``, and closes any earlier replay of
-        it.
+        """Opens a replay of a cluster's recorded history, and closes that cluster's previous replay.
 
-        The replay is shown unless the user has switched to another cluster in the meantime.
+        ``live`` is the cluster, and ``session`` is the replay. The replay is shown only if that cluster is still on
+        screen.
         """
         if (earlier := self.replay_of(live)) is not None:
             if earlier.on_screen:
@@ -110,10 +115,9 @@ class OpenClusters:
         self._close(workspace)
 
     def falls_back_to_demo(self, workspace: Workspace) -> bool:
-        """Implements ``--demo-if-none``: opens the demo if the first attempt to connect to ``workspace``'s cluster
-        failed.
+        """Implements ``--demo-if-none``: opens the demo if the first connection attempt at startup has failed.
 
-        Returns whether the demo was opened.
+        ``workspace`` is the cluster whose connection is checked. Returns whether the demo was opened.
         """
         link = workspace.cluster.snapshot.link
         if workspace is not self._replaced_on_failure or (link.state is LinkState.CONNECTING and not link.problem):
@@ -147,7 +151,8 @@ class OpenClusters:
     def _mount(self, session: Session, position: int, start: Location | None = None) -> Workspace:
         """Opens a cluster without showing it: mounts its widgets hidden, and starts connecting.
 
-        Its first page is ``start``. By default, it is the type of list that is on screen now, such as Services.
+        ``start`` is the page that the cluster opens on. The default is the list that the current cluster shows, such as
+        Services.
         """
         view, screen = self.current.nav.location.view, self._app.main
         start = start or (self._start if view in {*PAGE_IDS, "contexts"} else Location(view))
@@ -226,8 +231,8 @@ class OpenClusters:
     def _exit(self) -> None:
         """Closes all shells, then exits the app.
 
-        Closing a shell also removes the temporary copy of a service that it ran in, if any. If that fails, the app
-        stays open so that the user sees the error.
+        A shell may run in a temporary copy of a service, which is removed when the shell closes. If the removal fails,
+        the app stays open so that the user sees the error.
         """
         closing = [work for workspace in self.all for work in workspace.shells.close_for_exit()]
 
@@ -280,6 +285,9 @@ class OpenClusters:
 
 
 def _freeze() -> None:
-    """Collects the garbage left by closed clusters, then excludes all remaining objects from future collections."""
+    """Collects the garbage left by closed clusters, then excludes all remaining objects from garbage collection.
+
+    This keeps later collections short.
+    """
     gc.collect()
     gc.freeze()

@@ -53,7 +53,10 @@ def _users(sheet: Sheet, key: Key) -> None:
 
 
 def _service_mount_line(key: Key, service: Service, snapshot: Snapshot) -> Line:
-    """Returns a line with a service's name and, if ``key`` is a config or secret, where the service mounts it."""
+    """Formats one service that uses the volume, image, config or secret identified by ``key``.
+
+    The line has the service's name. For a config or secret, it also has the mount path.
+    """
     path = ""
     config, secret = snapshot.configs.get(key.id), snapshot.secrets.get(key.id)
     if config is not None:

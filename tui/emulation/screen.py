@@ -266,9 +266,7 @@ class Screen:
             self._bring_back()
 
     def _bring_back(self) -> None:
-        """Moves rows from the scrollback back onto the screen after it has grown, so that an enlarged pane shows more
-        output.
-        """
+        """Fills a screen that has just become taller with the newest rows from the scrollback."""
         x, y = self.position()
         free = takewhile(lambda line: not line.text.strip(), reversed(self._vt.view()[y + 1 :]))
         painted: list[str] = []
@@ -285,8 +283,8 @@ class Screen:
     def dump(self) -> str:
         """Returns escape sequences that reproduce this screen on a real terminal.
 
-        It starts from the emulation library's own dump, and replaces unprintable characters and sequences that not
-        every terminal supports.
+        The result is the emulation library's own dump, made portable. It has no unprintable characters, and uses only
+        widely supported sequences.
         """
         dump = _REPEAT.sub(lambda match: match[1] * (int(match[2]) + 1), self._vt.dump()).replace("\x9b", "\x1b[")
         parts = _DUMPED.split(dump)

@@ -103,8 +103,8 @@ def run(options: StartOptions, args: Arguments) -> int:
 def _flush_stdout() -> None:
     """Flushes stdout.
 
-    If that fails, as with a closed pipe, stdout is redirected to ``/dev/null``. Otherwise Python would print an error
-    when it flushes again at exit.
+    If flushing fails, as with a closed pipe, stdout is redirected to ``/dev/null``. This keeps Python from printing an
+    error when it flushes again at exit.
     """
     try:
         sys.stdout.flush()
@@ -241,7 +241,7 @@ def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:
 
 
 def _makes_changes(args: Arguments) -> bool:
-    """Returns whether a subcommand may change something, such as ``exec``. Read-only mode rejects these."""
+    """Returns whether a subcommand may change something, as ``exec`` may. Read-only mode rejects such subcommands."""
     if args.command == "cp":
         from tui.actions.copy_line import parse_copy
 
@@ -253,7 +253,7 @@ def _makes_changes(args: Arguments) -> bool:
 
 
 async def _confirm_without_config(args: Arguments) -> None:
-    """Asks for confirmation before changing the cluster from a container that lacks the user's config file.
+    """Asks the user to confirm a change when dnet-tui itself runs in a container and cannot see the user's config file.
 
     Without that file, safeguards such as read-only mode do not apply. If there is no terminal to ask on, ``--yes`` is
     required. Raises ``UsageError`` if the user does not confirm.

@@ -98,7 +98,7 @@ class Page(PlannedWidget):
         """Called when the page is hidden, to stop its streams. The page may be opened again later."""
 
     def adapt(self, shape: Layout) -> None:
-        """Applies a new layout after the terminal is resized or the detail pane's size is changed with ``v``."""
+        """Applies new pane sizes after the user has resized the terminal or the detail pane."""
         self.pane_layout = shape
 
     # Called by the dock
@@ -122,8 +122,7 @@ class Page(PlannedWidget):
         self._tab_name = " ".join((self.location.view, *names))
 
     def news(self) -> News:
-        """Returns what has happened on this page since the last call: nothing, new output, the end of the output, or an
-        error.
+        """Reports activity on this page since the last call, such as new output or an error.
 
         If the page is in a background tab, the result is shown as an indicator on that tab.
         """
@@ -133,12 +132,12 @@ class Page(PlannedWidget):
 
     @property
     def pane(self) -> str:
-        """Name of the focused pane for the keymap: ``list``, ``detail``, ``text``, …"""
+        """The name of the focused pane, such as ``list`` or ``text``. It selects the active key bindings."""
         return "text"
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """The page's current states that have their own key bindings, most specific first.
+        """The names of the page's active input modes, most specific first. Each mode has its own key bindings.
 
         For example, a form with an open dropdown has ``("form.list", "form")``.
         """
@@ -161,7 +160,10 @@ class Page(PlannedWidget):
 
     @property
     def candidates(self) -> Sequence[Key]:
-        """The objects that a prune may remove: the rows that the user marked, or all rows if none are marked."""
+        """The objects that a prune action on this page may remove.
+
+        A list page returns the rows that the user has marked, or all rows if no row is marked.
+        """
         return ()
 
     @property
@@ -176,7 +178,10 @@ class Page(PlannedWidget):
 
     @property
     def skipped_note(self) -> str:
-        """A warning that an action will skip rows that the user selected but the filter hides, or ``""``."""
+        """A warning that actions will skip the marked rows that the filter hides.
+
+        Empty if no marked row is hidden.
+        """
         return ""
 
     def unmark(self, keys: Collection[Key]) -> None:
@@ -184,7 +189,7 @@ class Page(PlannedWidget):
 
     @property
     def interest(self) -> Interest:
-        """The data that this page needs kept up to date while it is shown, such as services and tasks."""
+        """The data that dnet-tui must keep up to date while this page is shown, such as services and tasks."""
         return Interest()
 
     @property
@@ -200,7 +205,7 @@ class Page(PlannedWidget):
         """
 
     def focus_pane(self) -> None:
-        """Focuses the main pane."""
+        """Gives the keyboard focus to the page's main pane, such as its list."""
 
     @property
     def idle_actions(self) -> frozenset[str]:
@@ -214,11 +219,17 @@ class Page(PlannedWidget):
         return None
 
     def consume_key(self, event: events.Key) -> bool:
-        """Lets pages with text input handle a key before the keymap. Returns whether it was consumed."""
+        """Offers a key press to the page before the key bindings are checked. Returns whether the page used the key.
+
+        Pages with text input override this.
+        """
         return False
 
     def paste(self, text: str) -> bool:
-        """Lets pages with text input handle a paste. Returns whether it was consumed."""
+        """Offers pasted text to the page. Returns whether the page used the text.
+
+        Pages with text input override this.
+        """
         return False
 
     def expects_question(self, question: Question) -> bool:
@@ -234,7 +245,10 @@ class Page(PlannedWidget):
         return self._acts
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs the action ``name``. Returns ``False`` if the page cannot run it. Override this to take arguments."""
+        """Runs the action called ``name``. Returns ``False`` if the page has no such action.
+
+        This implementation ignores ``arguments``. A page whose actions take arguments must override it.
+        """
         handler = self.action_handlers.get(name)
         if handler is not None:
             handler()

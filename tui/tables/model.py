@@ -262,7 +262,8 @@ class TableModel(Generic[R]):
     def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
         """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
-        For speed, pass the current filter as ``within`` if ``predicate`` cannot match any row that is now hidden.
+        ``within`` is an optimisation. If the new filter only narrows the current one, pass the current filter as
+        ``within``. Only the visible rows are then tested.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -295,8 +296,8 @@ class TableModel(Generic[R]):
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
         """Keeps the cursor on the same object after the table's rows change.
 
-        If the user filtered that object out, the cursor moves to a neighbouring row. If it disappeared for another
-        reason, most tables clear the selection instead (see ``TableSpec.reports_lost_row``).
+        If a new filter hides the selected row, the cursor moves to a neighbouring row. If the row disappears for
+        another reason, most tables clear the selection instead (see ``TableSpec.reports_lost_row``).
         """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
@@ -340,9 +341,10 @@ class TableModel(Generic[R]):
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
     def move(self, by: int) -> bool:
-        """Moves the cursor down ``by`` rows (up if negative), stopping at the table's ends. Returns whether it moved.
+        """Moves the cursor up or down, stopping at the table's ends. Returns whether the cursor moved.
 
-        If the selected row has disappeared, the move starts from where that row was.
+        ``by`` is the number of rows; a negative number moves up. If the selected row has disappeared, the move starts
+        from where that row was.
         """
         at = self.index(self.cursor)
         if at < 0:

@@ -179,8 +179,9 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
 def affected_by(others: frozenset[Kind], kind: Kind | None = None) -> Affected:
     """Returns a callback for ``TableSpec.affected``, which decides which table rows to rebuild after a change.
 
-    If any changed object has a type in ``others``, all rows are rebuilt. Otherwise only the rows of the changed objects
-    of type ``kind`` are rebuilt.
+    ``kind`` is the object type that the table lists. A change to such an object rebuilds only that object's row.
+    ``others`` holds the other object types that the rows depend on. A change to an object of those types rebuilds all
+    rows.
     """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:

@@ -76,7 +76,8 @@ ASCII: Final[Mapping[str, str]] = {**_OTHER, **dict(SYMBOLS.values())}
 def sym(name: str, ascii: bool = False) -> str:
     """Returns a symbol by name, such as ``✓`` for ``check``.
 
-    Pass ``ascii`` only to measure text. Drawing switches to ASCII by itself when needed.
+    ``ascii`` selects the symbol's ASCII fallback. Use it only to measure text: on an ASCII terminal, symbols are
+    converted automatically when they are drawn.
     """
     return SYMBOLS[name][ascii]
 

@@ -14,8 +14,8 @@ from textual.widget import Widget
 class SteadyCompositor(Compositor):
     """Textual compositor that ignores updates of hidden widgets.
 
-    Such an update triggers a Textual bug that leaves stale content on screen. Scrolling a container of child widgets
-    triggers the same bug, and must be avoided.
+    Updating a hidden widget triggers a Textual bug that leaves stale content on screen. Scrolling a container of child
+    widgets triggers the same bug. This class does not prevent that case, so do not use such containers.
     """
 
     def update_widgets(self, widgets: set[Widget]) -> None:
@@ -46,7 +46,7 @@ def paint_now(screen: Screen[Any]) -> None:
 def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
     """Writes a widget's changed rows straight to the terminal, bypassing Textual's compositor.
 
-    Returns ``False`` if that is not possible, for example because another widget covers it.
+    Returns ``False`` if it cannot, for example because the widget is partly covered by another one.
     """
     app = screen.app
     visible = screen._compositor.visible_widgets  # front to back
@@ -69,7 +69,8 @@ def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
 def paint_row(screen: Screen[Any], y: int) -> None:
     """Paints screen row ``y`` immediately.
 
-    Also paints all widgets with pending changes, because Textual marks them as clean after any frame.
+    Widgets with pending changes are painted too. Textual marks all widgets as clean after a paint, so their changes
+    would otherwise never appear.
     """
     compositor = screen._compositor
     compositor.update_widgets(screen._dirty_widgets & compositor.visible_widgets.keys())

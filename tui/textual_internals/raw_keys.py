@@ -36,10 +36,10 @@ RawKeys.handler_name = Key.handler_name  # Textual derives it from the class nam
 
 
 class KeyCapture:
-    """Thread-safe flag that says whether input is passed to a shell unparsed ("raw mode").
+    """Thread-safe flag for "raw mode", in which keyboard input goes to a shell pane without being parsed.
 
-    The app turns it on and off. The input thread also turns it off as soon as it reads the prefix key, which leaves the
-    shell, so that the keys after it are parsed.
+    The app turns raw mode on and off. As in tmux, the user leaves the shell by pressing a prefix key. The input thread
+    turns raw mode off as soon as it reads that key, so that the following keys are parsed.
     """
 
     def __init__(self) -> None:
@@ -51,9 +51,10 @@ class KeyCapture:
         self._lock = threading.Lock()
 
     def request(self, prefix: str | None) -> None:
-        """Turns unparsed input on until the key ``prefix`` is typed, or off if ``prefix`` is ``None``.
+        """Turns raw mode on or off. In raw mode, keyboard input goes to a shell pane without being parsed.
 
-        It stays off while an earlier press of the prefix key is still waiting in the app's event queue.
+        ``prefix`` is the key that will end raw mode, like tmux's prefix key. Pass ``None`` to turn raw mode off now.
+        Raw mode stays off while an earlier press of that key is still waiting in the app's event queue.
         """
         with self._lock:
             self.prefix = prefix or self.prefix
@@ -63,17 +64,19 @@ class KeyCapture:
         return bool(self.prefix) and encode_key(event.key, event.character, Modes()) == self.prefix.encode()
 
     def interrupt(self, event: Key) -> None:
-        """Turns unparsed input off, because the user pressed the key that leaves the shell. Call this before posting
-        ``event``.
+        """Stops passing keyboard input to the shell pane, because the user pressed the prefix key (as in tmux).
+
+        ``event`` is that key press. Call this before posting the event to the app.
         """
         with self._lock:
             self.on, self._unseen = False, event
 
     def seen(self, event: Key) -> None:
-        """Records that the app has started to handle the key ``event``.
+        """Records that the app has started to handle a key press.
 
-        Once the app gets to the key that left the shell, unparsed input may be turned on again. Any later key also
-        counts, in case that key was dropped.
+        The prefix key (as in tmux) stops keyboard input from going to the shell pane. Input may go to the shell again
+        only after the app has handled that key press. Handling any later key press has the same effect, in case the
+        prefix key's event was dropped.
         """
         with self._lock:
             if self._unseen is not None and (event is self._unseen or event.time > self._unseen.time):
@@ -93,8 +96,9 @@ class InputDecoder:
 
     @property
     def deadline(self) -> float | None:
-        """The time at which ``tick`` must be called to flush an incomplete escape sequence or paste; ``None`` if there
-        is none.
+        """The time at which ``tick`` must be called to flush an incomplete escape sequence or paste.
+
+        ``None`` if no input is waiting to be flushed.
         """
         return self._raw.deadline
 
@@ -121,7 +125,10 @@ class InputDecoder:
             self._post_raw(*piece)
 
     def tick(self, now: float) -> bool:
-        """Handles a pause in terminal input. Returns whether buffered input became an event, as a lone ``ESC`` does."""
+        """Delivers buffered terminal input that has waited long enough for more bytes.
+
+        For example, a lone ``ESC`` byte becomes the Escape key. Returns whether any buffered input was parsed.
+        """
         if self.deadline is not None and now >= self.deadline:
             self.flush()
         pieces = self._escapes.tick(now)
@@ -130,7 +137,10 @@ class InputDecoder:
         return bool(pieces)
 
     def flush(self) -> None:
-        """Posts any incomplete escape sequence or paste that was buffered while input was being passed to a shell."""
+        """Sends the app any incomplete escape sequence or paste that is still buffered, without parsing it.
+
+        This buffer is used only while keyboard input goes to a shell pane.
+        """
         for piece in self._raw.flush():
             self._post_raw(*piece)
 

@@ -18,10 +18,11 @@ def has_no_redactions(line: str) -> bool:
 
 
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
-    """Returns ``value``, part of a docker command line, with secrets replaced by ``***``.
+    """Replaces the secrets in one value of a docker command line with ``***``.
 
-    ``entrypoint`` is the program that receives the container's arguments. It is needed because ``-pabc`` is a password
-    for ``mysql``, but not for every program.
+    ``flag`` is the flag that the value belongs to, or ``None`` for a positional argument. ``entrypoint`` is the program
+    that receives the container's arguments. The program matters because ``-pabc`` is a password for ``mysql``, but not
+    for every program.
     """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""
@@ -34,5 +35,8 @@ def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
 
 
 def has_redacted_secret(value: str, flag: Flag | None, entrypoint: str = "") -> bool:
-    """Returns whether a flag's value has ``***`` in place of a secret, so that the user must enter the secret again."""
+    """Returns whether a secret in a flag's value has been replaced by ``***``.
+
+    The user must then enter the secret again before the command can run.
+    """
     return HIDDEN in value and without_secret(value.replace(HIDDEN, "x"), flag, entrypoint) == value

@@ -38,10 +38,9 @@ async def _read(recorder: Recorder, stack: str) -> StackState:
 def _update_all(
     recorder: Recorder, state: StackState, change: Callable[[Spec], Spec], order: DependsOn, awaited: Collection[str]
 ) -> None:
-    """Queues an update for each of the stack's services whose spec the function ``change`` modifies, in dependency
-    order.
+    """Applies the function ``change`` to each service spec of a stack, and queues an update for each spec that changed.
 
-    Jobs are skipped, because any update would run them again.
+    The updates are queued in dependency order. Jobs are skipped, because any update would run them again.
     """
     for name, service in sorted(state.services.items()):
         if not is_job(service["Spec"]) and (after := change(service["Spec"])) != service["Spec"]:
@@ -50,10 +49,12 @@ def _update_all(
 
 
 def _order(recorder: Recorder, depends_on: DependsOn, awaited: Collection[str]) -> None:
-    """Sorts the service updates queued in ``recorder`` according to ``depends_on``.
+    """Sorts the service updates queued in ``recorder`` so that each service comes after the services that it depends
+    on.
 
-    An update waits only for services that this command also updates, because dnet-tui does not follow the progress of
-    the others.
+    ``awaited`` lists the Compose conditions, such as ``service_healthy``, that make an update wait for a dependency. An
+    update never waits for a service that this command leaves unchanged, because dnet-tui only monitors the services
+    that it updates.
     """
     steps = in_dependency_order(recorder.steps, depends_on, awaited)
     written = {nested(step.body, "Name") for step in steps}

@@ -1,9 +1,10 @@
 """Compares two specs of a service, and describes each change and its effect on running tasks.
 
-Also merges two edited versions of a spec, for when two people have edited the same service.
+Also merges the edits of two people who changed the same service.
 
-As in swarmkit, a task is replaced if the task template or endpoint spec changed. If only the placement changed, a task
-keeps running as long as its node still qualifies. See ``IsTaskDirty`` in ``manager/orchestrator/task.go``.
+The effects follow swarmkit's ``IsTaskDirty`` (``manager/orchestrator/task.go``). A task is replaced if the task
+template or the endpoint spec changed. If only the placement changed, a task keeps running as long as its node meets the
+new constraints.
 """
 
 from __future__ import annotations
@@ -157,7 +158,7 @@ _LABELS: Mapping[Path, str] = {
     ("Mode", "ReplicatedJob", "MaxConcurrent"): "max concurrent",
     ("EndpointSpec", "Mode"): "endpoint mode",
     ("EndpointSpec", "Ports"): "port",
-    ("TaskTemplate", "ForceUpdate"): "forced restarts",
+    ("TaskTemplate", "ForceUpdate"): "force-update counter",
     ("TaskTemplate", "Networks"): "network",
     ("TaskTemplate", "RestartPolicy"): "restart",
     ("TaskTemplate", "LogDriver", "Name"): "log driver",
@@ -213,7 +214,7 @@ def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
 
 
 def _spaced(name: str) -> str:
-    """Converts ``MaxFailureRatio`` to ``max failure ratio``."""
+    """Splits a CamelCase name into lowercase words: ``MaxFailureRatio`` becomes ``max failure ratio``."""
     text = "".join(
         f" {c.lower()}" if c.isupper() and i and not name[i - 1].isupper() else c for i, c in enumerate(name)
     )
@@ -233,8 +234,8 @@ def changed_values(
 ) -> tuple[ChangedValue, ...]:
     """Converts the differences between two service specs to rows for display, with secrets redacted.
 
-    Omits fields that are derived from other settings, such as the platforms, which come from the image. Fields whose
-    paths are in ``by_hand`` are marked as changed manually since the stack was last deployed.
+    Derived fields are omitted, such as the platforms, which come from the image. ``by_hand`` holds the paths of the
+    fields that were changed manually since the stack was last deployed. The rows of those fields are flagged.
     """
     shown = [change for change in field_changes if change.path[:3] not in _DERIVED]
     added = {_mount_of(change, change.after): change for change in shown if change.before is None}
@@ -252,8 +253,11 @@ def changed_values(
 
 
 def _mount_of(change: FieldChange, entry: Any) -> tuple[str, ...]:
-    """Returns a key for the file that a secret or config is mounted as: (``Secrets`` or ``Configs``, file name, mode
-    and owner). Returns an empty tuple if ``entry`` is not a mounted secret or config.
+    """Identifies the file as which a secret or config is mounted, so that a removed entry can be paired with its
+    replacement.
+
+    ``entry`` is the old or the new value of ``change``. The result has three items: ``Secrets`` or ``Configs``, the
+    file's name, and its permissions. The result is empty if ``entry`` is not a mounted secret or config.
     """
     is_file = change.path[2:3] in (("Secrets",), ("Configs",)) and nested(entry, "File")
     return (change.path[2], str(entry["File"].get("Name")), _format_file(entry)) if is_file else ()
@@ -367,8 +371,9 @@ _ABSENT = object()
 
 
 def merge(base: Spec, mine: Spec, theirs: Spec) -> Spec:
-    """Does a three-way merge of service specs: ``mine`` and ``theirs`` are both edited versions of ``base``. If they
-    conflict, ``mine`` wins.
+    """Does a three-way merge of service specs. ``mine`` and ``theirs`` are both edited versions of ``base``.
+
+    If both changed the same field, ``mine`` wins.
 
     List entries are matched by key: environment variables by name, ports by published port, mounts by target. A merged
     list keeps the order that it has in ``theirs``. Entries that ``mine`` added go at the end.

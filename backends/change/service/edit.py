@@ -1,7 +1,7 @@
-"""Converts a service spec to ``docker service create`` flags, so that a form can show the service for duplicating or
-editing.
+"""Converts between a service spec and the form in which the user edits or duplicates a service.
 
-Also converts the user's edits of those flags to a ``docker service update`` command.
+The spec is converted to ``docker service create`` flags, which fill the form. The user's edits are then converted to a
+``docker service update`` command.
 """
 
 from __future__ import annotations
@@ -212,7 +212,10 @@ _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Adjusts the ``service update`` flags in ``flag_values`` when the user turns the health check off or on."""
+    """Corrects the ``docker service update`` flags in ``flag_values`` if the user turned the health check off or on.
+
+    Turning it off drops all ``--health-*`` flags. Turning it on replaces ``--no-healthcheck`` with ``--health-cmd``.
+    """
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:
             del flag_values[name]

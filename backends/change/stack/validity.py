@@ -168,10 +168,10 @@ def _templates(spec: Spec) -> Iterator[Violation]:
 
 
 def _may_expand(text: str, labels: Spec) -> bool:
-    """Returns ``False`` if Swarm is certain to fail when it expands the Go template ``text``, as with
-    ``{{.Task.Typo}}``.
+    """Returns whether Swarm might be able to expand the Go template ``text``.
 
-    Checking stops at the first ``if``, ``range`` or similar action, since the rest may never be evaluated.
+    The result is ``False`` only for a certain error, such as the unknown field in ``{{.Task.Typo}}``. Text after the
+    first branch, such as ``{{if}}`` or ``{{range}}``, is not checked, because Swarm may never evaluate it.
     """
     for action, end in _ACTION.findall(text):
         words = re.findall(r"[\w.$]+", _LITERAL.sub(" ", action))

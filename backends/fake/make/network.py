@@ -7,10 +7,10 @@ from backends.fake.world import FakeHost, World
 
 
 def store_network(world: World, host: FakeHost | None, key: str, subnet: str, request: Obj, age: float = 0.0) -> str:
-    """Adds a network with the ID ``key`` and returns that ID. The network is swarm-scoped if ``host`` is ``None``.
+    """Adds a network with the ID ``key`` to the simulation, and returns that ID.
 
-    ``request`` is the body of ``POST /networks/create``, and ``subnet`` is the network's first subnet, if it has one.
-    An overlay network gets the next free VXLAN ID.
+    The network is local to ``host``, or swarm-scoped if ``host`` is ``None``. ``request`` is the body of ``POST
+    /networks/create``. ``subnet`` is the network's first subnet, and may be empty.
     """
     ipam, options = request.get("IPAM") or {}, dict(request.get("Options") or {})
     first, *more = ipam.get("Config") or [{}]

@@ -45,8 +45,9 @@ def add_task(
 ) -> Obj:
     """Adds a task of ``service`` to the simulation and returns it.
 
-    ``node`` is a hostname, and ``addresses`` maps network IDs to fixed IP addresses. ``age`` and ``since`` are the
-    seconds since the task's creation and its last state change. ``slot`` is 0 for a task of a global service.
+    ``slot`` is 0 for a task of a global service. ``node`` is a hostname. ``age`` is the task's age in seconds.
+    ``since`` is the number of seconds since the task last changed state. ``addresses`` maps network IDs to fixed IP
+    addresses.
     """
     key = key or world.new_id(f"task/{service['Spec']['Name']}/{slot}")
     host = world.hosts.get(node)

@@ -37,8 +37,9 @@ class ShellState:
         interfaces: Callable[[], Sequence[Nic]] = lambda: (LOOPBACK,),
         containers: Collection[Obj] | None = None,
     ) -> None:
-        """For a shell on a node, ``containers`` is what ``docker ps`` lists. For a shell inside a container, it is
-        ``None``, and there is no ``docker`` command.
+        """``containers`` holds the containers that the simulated ``docker ps`` lists.
+
+        Pass it only for a shell on a node. If it is ``None``, the shell has no ``docker`` command.
         """
         self.container = container
         self.files = files

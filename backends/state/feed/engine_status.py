@@ -87,7 +87,8 @@ class EngineStatus:
     # -- swarm role -------------------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Records a new connection to the engine. Returns snapshot updates from its ``docker info``.
+        """Records a new connection to the engine, and turns its ``docker info`` into updates for the cached cluster
+        state.
 
         ``first`` is ``False`` after a reconnect.
         """
@@ -169,7 +170,11 @@ class EngineStatus:
         return now - self._left_since < _LEAVE_GRACE
 
     def confirm_running(self) -> None:
-        """Records that the engine accepted a new connection, which proves that it is not shutting down."""
+        """Records that the engine has really left the swarm, and is not just shutting down.
+
+        An engine reports "not in a swarm" in both cases. Call this if it still accepts new connections, which an engine
+        that is shutting down refuses.
+        """
         self._left_since = float("-inf")
 
     def _role(self, info: EngineInfo) -> list[Input]:

@@ -129,9 +129,9 @@ class ClockChanged(Struct, frozen=True):
 
 
 class ClockMeasured(Struct, frozen=True):
-    """A new measurement of how far an engine's clock is ahead of or behind this machine's clock.
+    """A new measurement of the offset between an engine's clock and this machine's clock.
 
-    It is used to put events from different nodes in time order. Events that have already arrived are not adjusted.
+    The offset is used to sort events from different nodes by time. It applies only to events that arrive from now on.
     """
 
     clock: ClockOffset

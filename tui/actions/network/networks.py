@@ -14,7 +14,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
 
 def _can_connect(context: ActionContext) -> Applies:
-    """Returns ``True`` if the selected container can be connected to another network; otherwise the reason."""
+    """Returns ``True`` if the selected container can be connected to another network, or else a message why not."""
     container = selected(context)
     if not isinstance(container, Container):
         return "the container no longer exists"
@@ -27,7 +27,7 @@ def _can_connect(context: ActionContext) -> Applies:
 
 
 def _accepts_containers(context: ActionContext) -> Applies:
-    """Returns ``True`` if containers can be connected to the selected network; otherwise the reason."""
+    """Returns ``True`` if containers can be connected to the selected network, or else a message why not."""
     network = selected(context)
     if not isinstance(network, Network):
         return "the network no longer exists"
@@ -161,7 +161,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ),
     _on_network(
         id="network.mesh",
-        title="replace",
+        title="recreate",
         help="Recreates the ingress network with a new MTU or subnet; published ports are down meanwhile.",
         keys=("E",),
         low_priority=True,

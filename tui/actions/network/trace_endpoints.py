@@ -48,7 +48,10 @@ def is_url(text: str) -> bool:
 
 
 def problem_with(text: str) -> str:
-    """Returns why ``text`` is neither an endpoint nor a URL that can be traced; empty if it is one."""
+    """Validates the destination of a connectivity test, such as ``db:5432`` or a URL.
+
+    Returns an error message, or ``""`` if the destination is valid.
+    """
     if is_url(text):
         from backends.trace.url import parse_url
 
@@ -59,8 +62,9 @@ def problem_with(text: str) -> str:
 
 
 def shown(text: str) -> str:
-    """Returns a typed destination in a form that is safe for titles and file names: without credentials, query or URL
-    fragment.
+    """Removes credentials, query and fragment from the destination that the user entered for a connectivity test.
+
+    The result is safe to use in titles and file names.
     """
     if not is_url(text):
         return re.sub(r"\?.*", "?…", text.rpartition("@")[2])

@@ -37,7 +37,7 @@ def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("state", state("degraded", "in conflict") if port.conflict else state("ready", "published"))
     owner_kind = "service" if port.service_id else "container"
     sheet.fact("target", f"{owner_kind} ", (port.name, "bold"), f", port {port.target}/{port.protocol}")
-    sheet.fact("mode", port.mode if port.mode != "container" else "published on one node")
+    sheet.fact("mode", port.mode if port.mode != "container" else "container (docker run -p)")
     nodes = [ctx.snapshot.node_name(i) for i in port.node_ids if i]
     sheet.fact("nodes", listing(nodes, max_items=12) if nodes else port_nodes_text(port, ctx))
     sheet.fact("address", port.host_ip)

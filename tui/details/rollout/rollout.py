@@ -1,4 +1,4 @@
-"""Formats a service's rolling update: what it changes, its progress, and its failed tasks against the failure limit."""
+"""Formats a service's rolling update: what it changes, its progress, and how many tasks have failed."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def step_line(step: ReplicaStep) -> Line:
 
 
 def tag(image: str) -> str:
-    """Returns an image's tag, or the first characters of its digest."""
+    """Returns an image's tag. For an image that has only a digest, returns the first 12 digits of the digest."""
     name, _, digest = image.partition("@")
     head, colon, suffix = name.rpartition(":")
     if colon and "/" not in suffix:
@@ -147,8 +147,9 @@ _ENDS = MappingProxyType({"pause": ("pause", "pauses the update"), "rollback": (
 
 
 def failures_line(run: Rollout) -> Line:
-    """Formats how many tasks have failed in a rolling update, and the limit: ``1 failure of 2 allowed before
-    rollback``.
+    """Formats how many tasks have failed in a rolling update, and how many failures Swarm tolerates.
+
+    An example is ``1 failure (limit 2, then rollback)``.
     """
     count = plural(run.failures, "failure")
     style = "err bold" if run.failures else "muted"
@@ -163,9 +164,7 @@ def failures_line(run: Rollout) -> Line:
     if run.phase in (Phase.ROLLED_BACK, Phase.DONE):
         return ((count, "muted"),) if run.failures else ()
     if run.failures or run.allowed:
-        return line(
-            (count if run.failures else "no failure", style), (f" of {run.allowed} allowed before {noun}", "muted")
-        )
+        return line((count, style), (f" (limit {run.allowed}, then {noun})", "muted"))
     return ((f"the first failure {verb}", "muted"),)
 
 
@@ -212,7 +211,7 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
 
 
 def lane_label(replica: Replica, run: Rollout, ctx: RenderContext) -> Line:
-    """Formats one replica's status in a rolling update, such as ``4 ◐ retry`` for replica 4."""
+    """Formats one replica's status in a rolling update: its slot or node, a symbol and a word, as in ``4 ◐ retry``."""
     name, style, label = STEPS[replica.step]
     if replica.step is ReplicaStep.DONE:
         unchanged = replica.current is not None and not run.sides.is_new(replica.current)

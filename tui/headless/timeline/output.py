@@ -96,7 +96,7 @@ def print_text(timeline: Timeline, names: Mapping[Key, str], style: plain.Style,
 def _print_gaps(
     timeline: Timeline, names: Mapping[Key, str], style: plain.Style, clock: Callable[[float], str]
 ) -> None:
-    """Prints the "Not known" section of a timeline: which data is missing, for which period, and why.
+    """Prints the "Missing data" section of a timeline: which data is missing, for which period, and why.
 
     Objects that lack the same data share a line. Lines that have the same suggested fix are printed together, followed
     by that fix.
@@ -116,7 +116,7 @@ def _print_gaps(
             last = f"until {clock(end)}" if end < timeline.until - 1 else ""
             lines[f"{first}{last}".strip(), source, reason] += [] if lane is None else [names.get(lane, lane.id[:12])]
     plain.write("\n")
-    plain.line((("Not known:", "bold"),), style)
+    plain.line((("Missing data:", "bold"),), style)
     # Gaps without a hint come last, so that another group's hint does not appear to apply to them.
     for hint, lines in sorted(by_hint.items(), key=lambda group: not group[0]):
         for (period, source, reason), objects in lines.items():

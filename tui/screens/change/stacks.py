@@ -46,10 +46,10 @@ async def redeploy(ui: ChangeUi, name: str) -> None:
 
 
 def _recorded_options(revisions: Sequence[Revision]) -> tuple[int, OptionSet]:
-    """Finds the newest revision of a stack that was created by a deploy command, and returns its number and that
-    command's flags.
+    """Returns the revision number and the flags of a stack's most recent deploy command.
 
-    Returns 0 and no flags if there is no such revision.
+    ``revisions`` holds the stack's saved states, oldest first. Returns 0 and no flags if none of them came from a
+    deploy.
     """
     for revision in reversed(revisions):
         with contextlib.suppress(ValueError):

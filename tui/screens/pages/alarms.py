@@ -35,8 +35,9 @@ class AlarmControls(Protocol):
     def send_test(self) -> None: ...
 
     def silence(self, alarm: Alarm) -> None:
-        """Permanently turns off the alarm's rule for the service or node concerned, by editing the config file. Raises
-        ``ConfigWriteError``.
+        """Edits the config file to turn off the rule that raised ``alarm``. Raises ``ConfigWriteError``.
+
+        The rule is turned off only for the object that the alarm is about, such as one service or node.
         """
 
 

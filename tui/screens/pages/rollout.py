@@ -41,7 +41,7 @@ def _replica_of(row: AttemptRow) -> tuple[int, str]:
 
 
 class RolloutPage(ListPage):
-    """Page for a service's rolling update: a summary, the list of replicas, then a timeline."""
+    """Page that shows a service's rolling update: a summary, the list of replicas, and a timeline of the update."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, rollout_table(self._run_of))
@@ -157,7 +157,10 @@ class RolloutPage(ListPage):
         super().open(location, ctx)
 
     def _place_cursor(self) -> None:
-        """Once the replicas are known, selects the first failed one, or else the first in progress."""
+        """Moves the cursor to the first failed replica, or else to the first replica that is being updated.
+
+        This happens only once, as soon as the replicas have loaded.
+        """
         if self._cursor_placed or not self.table.keys:
             return
         self._cursor_placed = True
