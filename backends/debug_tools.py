@@ -46,9 +46,10 @@ async def start(
 ) -> ExecSession:
     """Runs a command in the network namespace of a container, task or node.
 
-    ``shell`` is a function that runs a command on a node. Unlike ``cluster.nodes.shell``, it must work for the local
-    node even if SSH is turned off. Raises ``NeedsHelper`` if the command needs a privileged container that the user has
-    not allowed yet.
+    ``shell`` is a function that runs a command on a node. It must work for the local node even if SSH is turned off,
+    which rules out ``cluster.nodes.shell``.
+
+    Raises ``NeedsHelper`` if the command needs a privileged container that the user has not allowed yet.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:

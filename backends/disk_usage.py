@@ -99,7 +99,7 @@ def disk_use(response: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp
         reclaimable = [item.frees for item in items if item.frees is not None]
         freed[kind] = len(reclaimable), sum(reclaimable)
     cache = DiskItem(
-        "build cache", sums["cache"], "builds" if any(record.used_by for record in by_kind["cache"]) else ""
+        "build cache", sums["cache"], "running builds" if any(record.used_by for record in by_kind["cache"]) else ""
     )
     shown = [cache, *by_kind["image"], *by_kind["container"], *by_kind["volume"]]
     return DiskUse(
@@ -189,7 +189,7 @@ def _cache(items: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
     for item in items:
         size = 0 if item.get("Shared") else int(item.get("Size") or 0)
         stays = item.get("InUse") or item.get("ID") in kept or clean_up.refusal
-        yield DiskItem("build cache", size, "builds" if item.get("InUse") else "", None if stays else size)
+        yield DiskItem("build cache", size, "running builds" if item.get("InUse") else "", None if stays else size)
 
 
 async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:

@@ -54,8 +54,9 @@ def interest(snapshot: Snapshot) -> Interest:
 
 
 def running(snapshot: Snapshot, keys: Iterable[Key]) -> dict[str, str]:
-    """Maps container ID to node ID for the running containers that belong to ``keys`` (services, tasks, containers or
-    networks).
+    """Returns ``{container ID: node ID}`` for the running containers that ``keys`` select.
+
+    Each key identifies a service, a task, a container or a network. A network selects the containers attached to it.
     """
     index, nodes = relations(snapshot), dict[str, str]()
     for key in keys:
@@ -181,7 +182,7 @@ class Capture:
             member, container = self._owners.member(node_id, id[:ID_LENGTH]), snapshot.containers.get(id)
             self.packet_log.containers[id] = member.flow_endpoint.name if member else id[:ID_LENGTH]
             if container is not None and container.network_mode == "host" and not self.options.port:
-                self.problems[id] = "on the host network, the capture would record its own traffic: specify a port"
+                self.problems[id] = "on the host network, dnet-tui would capture its own traffic: specify a port"
             else:
                 new[node_id].append(id)
         return list(new.items())
@@ -274,7 +275,10 @@ class Capture:
 
 
 async def _keep_alive(program: NodeProgram, name: str) -> None:
-    """Periodically tells a node to continue the packet capture ``name``, which would otherwise time out."""
+    """Periodically renews a packet capture on a node, so that the capture does not time out.
+
+    ``name`` identifies the capture on that node.
+    """
     while True:
         await asyncio.sleep(_KEEPALIVE_INTERVAL)
         with contextlib.suppress(BackendError):

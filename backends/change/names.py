@@ -100,19 +100,20 @@ def found(
 
 
 def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
-    """Returns the names of the nodes whose containers, volumes or images (``kind``) are not loaded yet.
+    """Returns the names of the remote nodes from which dnet-tui has not yet loaded the objects of type ``kind``.
 
-    Skips the node that dnet-tui is connected to.
+    ``kind`` is container, volume or image. Every node counts as remote except the one that dnet-tui connects to
+    directly.
     """
     others = (node for node in snapshot.nodes.values() if node.id != snapshot.node_id)
     return sorted(node.name for node in others if (kind, node.id) not in snapshot.listed_on)
 
 
 def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
-    """Returns the ID of the node with the named containers, volumes or images; ``None`` if a name is unknown.
+    """Returns the ID of the node that has the named containers, volumes or images; ``None`` if a name is unknown.
 
-    Raises ``BadCommand`` if the objects are on different nodes, or if a name is ambiguous. A name is ambiguous if
-    several nodes have it, or if a node that could not be queried might have it too.
+    Raises ``BadCommand`` if the objects are on different nodes, or if a name is ambiguous. A name is ambiguous if it
+    exists on several nodes. It is also ambiguous if it might exist on a node that could not be queried.
     """
     locations: dict[str, str] = {}
     unlisted = listing(unlisted_nodes(snapshot, kind))

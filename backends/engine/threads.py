@@ -89,8 +89,9 @@ class LoopCalls:
         return task.result()
 
     def stop(self, *, interrupt: bool) -> None:
-        """Makes later calls to ``run`` fail. With ``interrupt``, also cancels the running coroutine. Call this on the
-        event loop.
+        """Makes all later calls to ``run`` fail. Must be called from the event loop's thread.
+
+        If ``interrupt`` is true, the coroutine that is currently running is cancelled too.
         """
         self._stopped = True
         if interrupt and self._task is not None:

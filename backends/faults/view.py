@@ -52,14 +52,14 @@ class NetworkState:
 
     @property
     def one_shot(self) -> frozenset[str]:
-        """IDs of the nodes that dnet-tui has no connection to, and inspects by running temporary swarm tasks on them.
+        """IDs of the nodes that are inspected through temporary swarm tasks, because dnet-tui cannot connect to them.
 
         The Docker API of these nodes cannot be queried.
         """
         return frozenset(id for id, one in self.access.items() if one.method is PrivilegeMethod.ONE_SHOT)
 
     def name(self, node_id: str) -> str:
-        """Returns a node's display name, which is unique even if several nodes have the same hostname."""
+        """Returns the name to show for a node. Nodes that share a hostname get distinct names."""
         names = relations(self.snapshot).node_names
         return names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
 
@@ -164,8 +164,10 @@ async def read(
 ) -> NetworkState:
     """Inspects the network setup of the given nodes, overlays and containers, without sending test packets.
 
-    ``containers`` holds (node ID, container ID) pairs. ``env_terms`` selects environment variables to collect by value:
-    ``db`` selects ``HOST=db``. Never raises ``BackendError``.
+    ``containers`` holds (node ID, container ID) pairs. ``env_terms`` holds strings to search for in the containers'
+    environment. A variable is collected if its value contains one of them, so ``db`` finds ``HOST=db``.
+
+    Never raises ``BackendError``.
     """
     inside, snapshot = inside or cluster.inside, cluster.snapshot
     access = {one.node_id: one for one in await inside.check_access(nodes)}

@@ -23,7 +23,8 @@ class Permissions(NamedTuple):
 def describe_changes(files: Iterable[tuple[str, Permissions | None, Permissions]], done: bool) -> str:
     """Returns a message about how a copy changes the owner and mode of files; empty if nothing changes.
 
-    ``files`` yields (path, old permissions, new permissions). ``done`` selects "now has" instead of "will have".
+    ``files`` yields (path, old permissions, new permissions). Set ``done`` if the files have already been copied. The
+    message then says "now has" instead of "will have".
     """
     groups: dict[str, list[str]] = {}
     for path, old, new in files:

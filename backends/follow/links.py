@@ -85,7 +85,11 @@ def _has_address(link: PathLink) -> bool:
 
 
 def _role(journey: Journey, link: PathLink) -> str:
-    """Returns text such as ``, the veth of web.1,`` to put after a veth's name in a message; otherwise empty."""
+    """Returns a phrase that says which container a veth leads to, such as ``, the veth of web.1,``.
+
+    Messages put the phrase after the interface's name. It is empty if the interface has an IP address or its peer is
+    unknown.
+    """
     peer = journey.peer(link) if not _has_address(link) else None
     return f", the veth of {peer.namespace.label}," if peer is not None and peer.namespace.label else ""
 
@@ -103,10 +107,14 @@ def _bridge_for(journey: Journey, port: PathLink, peer: PathLink | None) -> str:
 def traffic_control(
     journey: Journey, entered: Iterable[PathLink], not_left: Iterable[PathLink], *, counted: bool
 ) -> NetworkFault | None:
-    """Finds a tc qdisc that drops a packet, on an interface that it ``entered`` or should have left (``not_left``).
+    """Finds a tc qdisc that explains why a packet was lost.
 
-    With ``counted``, the qdisc's drop counter must have increased. Otherwise any qdisc that can hold filters is
-    reported as a probable cause, because a filter that redirects packets does not count them as drops.
+    ``entered`` holds the interfaces on which the packet arrived. ``not_left`` holds the interfaces through which it
+    should have left, but did not.
+
+    If ``counted`` is true, a qdisc is reported only if its drop counter has increased. Otherwise, any qdisc that can
+    hold filters is reported as a probable cause. A filter can redirect packets elsewhere, which loses them without
+    increasing the drop counter.
     """
     for link, is_ingress in (*((one, True) for one in entered), *((one, False) for one in not_left)):
         for queue in journey.captures[link.namespace].queues:
@@ -189,7 +197,11 @@ def contested(transit: Transit, sender: PathLink) -> NetworkFault | None:
 
 
 def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> NetworkFault | None:
-    """Detects a bridge that sent a frame to the wrong port, instead of toward the destination interface ``owner``."""
+    """Detects that a bridge sent a frame out of the wrong port.
+
+    ``tail`` lists the places where the frame was last captured. ``owner`` is the interface that should have received
+    the frame.
+    """
     right = journey.peer(owner)
     used = [one.link for one in tail if one.seen.outgoing and journey.bridge(one.link) == journey.bridge(right)]
     if right is None or not right.details.master or len(used) != 1 or used[0] == right:
@@ -203,9 +215,9 @@ def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> N
 
 
 def unanswered(journey: Journey, address: str, owner: PathLink) -> NetworkFault | None:
-    """Explains why the interface ``owner`` does not reply to ARP or neighbour discovery for its own ``address``.
+    """Explains why an interface does not reply to ARP or neighbour discovery for its own IP address.
 
-    Returns ``None`` if its configuration shows no reason.
+    ``owner`` is that interface. Returns ``None`` if the configuration shows no reason.
     """
     space, own = owner.namespace, owner.details
     if address in own.duplicates:
@@ -236,7 +248,8 @@ def unanswered(journey: Journey, address: str, owner: PathLink) -> NetworkFault 
 def not_proxied(journey: Journey, transit: Transit) -> NetworkFault | None:
     """Detects missing proxy ARP or proxy NDP for a container on another node's bridge network.
 
-    The sender treats the container's address as on-link, so the container's node would have to reply on its behalf.
+    The sender treats the container's address as on-link and asks for its MAC address. That request does not reach a
+    container behind a bridge, so the container's node must reply instead.
     """
     address = transit.next_hop
     home = journey.plan.servers.get(address, transit.namespace.node_id)
@@ -286,7 +299,10 @@ def foreign_subnet(journey: Journey, transit: Transit, sender: PathLink) -> Netw
 
 
 def no_hairpin(journey: Journey, port: PathLink, destination: str) -> NetworkFault | None:
-    """Detects that NAT sends a container's packet back to it, but its bridge ``port`` has hairpin mode off."""
+    """Detects a packet that is lost because hairpin mode is off on a container's bridge port.
+
+    Hairpin mode is needed when NAT sends a packet back to the container that sent it.
+    """
     sender, name = journey.peer(port) if port.details.master else None, port.details.name
     if sender is None or port.details.hairpin or not sender.details.has_address(destination):
         return None
@@ -295,4 +311,5 @@ def no_hairpin(journey: Journey, port: PathLink, destination: str) -> NetworkFau
         f"but hairpin mode is off on its bridge port {name}."
     )
     fix = command_line("bridge link set dev", name, "hairpin", "on")
-    return fault_in(port.namespace, FaultCause.BRIDGE_PORT, message, fix, "the client also needs source NAT")
+    hint = f"these packets also need source NAT (MASQUERADE) on {port.namespace}"
+    return fault_in(port.namespace, FaultCause.BRIDGE_PORT, message, fix, hint)

@@ -46,7 +46,7 @@ class Address:
     def note(self) -> str:
         """Short note that helps the user choose an ``--advertise-addr``, such as ``tunnel: small MTU``."""
         if self.local_only:
-            return "local containers only"
+            return "not reachable remotely"
         if not self.up:
             return "down"
         if self.tunnel:
@@ -55,7 +55,7 @@ class Address:
 
 
 def addresses_of(machine: NodeRoutes | None) -> tuple[Address, ...]:
-    """Returns all addresses of a machine, the most suitable for advertising first."""
+    """Returns all IP addresses of a machine, with the best choice for ``--advertise-addr`` first."""
     addresses: list[Address] = []
     for interface in machine.interfaces if machine is not None else ():
         for text in interface.addresses:

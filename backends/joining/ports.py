@@ -141,7 +141,11 @@ async def check_ports(
 async def _fixes(
     key: str, ends: Mapping[str, PortEnd], failed: Sequence[PortCheck], others: Sequence[str]
 ) -> list[PortFix]:
-    """Returns the firewall commands to run on the host ``ends[key]`` to open the ports whose tests ``failed``."""
+    """Returns the firewall commands that open the blocked swarm ports on one host, ``ends[key]``.
+
+    ``failed`` lists the port tests that failed. ``others`` holds the addresses of the untested nodes, which the joining
+    machine's firewall must allow too.
+    """
     end, fixes = ends[key], []
     names = dict.fromkeys(name for source, target, name in failed if key in (source, target))
     state = await read_network(end.machine) if names and end.machine is not None else None

@@ -79,9 +79,10 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Describes a container as a ``Service``, the type that ``mentions.hosts`` searches for host names.
+    """Wraps a container's settings in a ``Service`` object, so that ``mentions.hosts`` can search them for host names.
 
-    Labels are left out: host names in them are meant for tools such as a reverse proxy.
+    ``own`` is the container's real service, if it has one. Labels are left out, because the container does not look up
+    the host names in them. Those names are meant for tools such as a reverse proxy.
     """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:
@@ -137,8 +138,8 @@ def expected_addresses(service: Service, network: Network, view: NetworkState) -
 def _tasks(service: Service, network: Network, view: NetworkState) -> Iterator[tuple[str, str]]:
     """Yields (IP address, task name) for each of the service's tasks on ``network``.
 
-    Tasks that just stopped are included, because DNS may still list them. They come first, so a ``dict`` of the results
-    maps a reused address to the running task.
+    Tasks that just stopped are included, because DNS may still list them. A running task may have reused a stopped
+    task's address. Running tasks are therefore yielded last, so that they win when the results are put in a ``dict``.
     """
     index = relations(view.snapshot)
     tasks = [one for one in index.tasks_of(service.id) if not one.is_over or view.age(one) < 2 * SETTLE_TIME]

@@ -163,10 +163,10 @@ def route_to(address: str, selectors: "dict[int, bytes] | None" = None) -> "dict
 
 
 def neighbours(family: int = socket.AF_INET, index: int = 0) -> "dict[str, str]":
-    """Returns the ARP table as ``{IP address: MAC address}``, for all interfaces or the one with ``index``.
+    """Returns the ARP table as ``{IP address: MAC address}``.
 
-    The MAC address is empty if an ARP lookup failed in the last 15 seconds. Older failures are left out, because the
-    kernel keeps them indefinitely.
+    ``index`` selects one interface; 0 selects all interfaces. An ARP lookup that failed in the last 15 seconds appears
+    with an empty MAC address. Older failures are left out: the kernel keeps them indefinitely, so they may be outdated.
     """
     macs = {}
     for fixed, attributes in dump_all(_NEIGHBOUR, family):

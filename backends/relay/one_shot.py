@@ -1,7 +1,10 @@
-"""Runs a temporary diagnostic task on a node that cannot connect to the relay container on the manager.
+"""Runs diagnostics on a node through a temporary swarm task, without a network connection to that node.
 
-Only the swarm's control plane is used. The task starts a helper container, whose input is passed in the task's
-arguments and whose output is read from the task's log. Anyone with access to a manager can read both.
+This is the fallback when dnet-tui's relay service (its substitute for SSH) cannot connect the node to the manager. Only
+the swarm's control plane is used.
+
+The task starts a container with access to the host, which runs the diagnostics. The container's input is passed in the
+task's arguments, and its output is read from the task's log. Anyone with access to a manager can read both.
 """
 
 from __future__ import annotations
@@ -35,9 +38,10 @@ _POLL_INTERVAL = 0.5
 
 
 def command(run: RelayRun, input: bytes) -> tuple[str, ...]:
-    """Returns the command of a swarm task that starts a helper container and passes ``input`` to its stdin.
+    """Returns the command for a temporary swarm task that runs a shell script on a node.
 
-    ``input`` starts with shell code, which the container runs. The rest is the input for that code.
+    The task starts a container with access to the host, and passes ``input`` to the container's stdin. ``input`` holds
+    the script, followed by the script's own input.
     """
     job = {
         "socket": specs.SOCKET,
@@ -56,10 +60,10 @@ def command(run: RelayRun, input: bytes) -> tuple[str, ...]:
 
 
 async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
-    """Runs a helper container on ``node`` through a temporary swarm task, and yields the container's output.
+    """Runs a shell script on ``node`` through a temporary swarm task, and yields the script's output.
 
-    ``input`` is the container's stdin. Raises ``BackendError`` when the task exits or times out. Closing the generator
-    removes the task.
+    ``input`` holds the script, followed by the script's own input. Close the generator to remove the task. The
+    generator never ends normally: it raises ``BackendError`` when the task exits or times out.
     """
     async with run.service(node, image, command(run, input)) as service:
         loop, lines = asyncio.get_running_loop(), asyncio.Queue[str]()

@@ -39,25 +39,35 @@ _FIREWALL_WAIT = 20.0
 
 
 class Relays(Protocol):
-    """The methods of ``RelayProvider`` that ``SwitchingLink`` needs to start a relay task on a node."""
+    """Interface for starting dnet-tui's relay service, a temporary swarm service that reaches nodes without SSH.
+
+    ``RelayProvider`` implements this interface.
+    """
 
     def covers(self, node_id: str) -> bool:
         """Returns whether the user has allowed dnet-tui's relay service on a node."""
 
     async def image_for(self, node_id: str) -> str:
-        """Returns the image for the node's relay task. Raises ``BackendError``."""
+        """Returns the image with which dnet-tui's relay service should run on a node. Raises ``BackendError``."""
 
     async def connect(
         self, node_id: str, image: str, route: Route, on_stall: Callable[[], None]
     ) -> tuple[RelayNodeLink, RelayStatus]:
-        """Starts a relay task on a node and connects to it; see ``RelayRun.connect``. Raises ``BackendError``."""
+        """Starts dnet-tui's relay service on a node, and connects to the node through it. Raises ``BackendError``.
+
+        ``route`` is the network over which the node should reach the manager. ``on_stall`` is called if the service's
+        task is running but cannot reach the manager right away.
+        """
 
 
 class SwitchingLink(NodeLink):
-    """A connection to a node that delegates each call to either SSH or dnet-tui's relay service.
+    """A connection to a node that uses either SSH or dnet-tui's relay service (a temporary swarm service).
 
-    After the relay has failed, SSH is tried as well, so that the user can still get SSH working. This object is also
-    the ``LinkListener`` of its SSH connection.
+    SSH is the default. The relay service takes over if the user has allowed it and SSH fails, or if the user chooses
+    it.
+
+    If the relay service fails to start, an SSH login is attempted again. The user can then still answer SSH prompts or
+    fix the login. This object also receives the SSH connection's status callbacks (``LinkListener``).
     """
 
     access_status: NodeAccessStatus
@@ -87,27 +97,30 @@ class SwitchingLink(NodeLink):
     # -- for the provider -------------------------------------------------------------------------------
 
     def choose_swarm(self) -> None:
-        """Makes this connection use the relay service instead of SSH. Also affects an ``open`` call in progress."""
+        """Makes this connection use dnet-tui's relay service (a temporary swarm service) instead of SSH.
+
+        An ``open`` call that is still waiting for SSH switches over too.
+        """
         self._chosen = True
         if not self._is_relayed:
             self._show(RelayStatus())
         self.retry_now()
 
     def retry_now(self) -> None:
-        """Cancels the backoff delay after a failed attempt to start the node's relay task."""
+        """Lets dnet-tui retry starting its relay service on this node at once, by resetting the backoff delay."""
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
         self._changed.set()
 
     @property
     def is_waiting(self) -> bool:
-        """True if the relay is not connected to this node, and an automatic retry is scheduled."""
+        """True if dnet-tui's relay service is not connected to this node, and an automatic retry is scheduled."""
         return not self._is_relayed and 0 < self._retry_at < math.inf
 
     @property
     def has_no_route(self) -> bool:
-        """True if the node's last relay task could reach the manager over neither the host nor the overlay network.
+        """True if dnet-tui's relay service failed on this node because its task could not reach the manager.
 
-        It stays true while a retry is in progress.
+        Both the host network and the overlay network were tried. The value stays true while a retry is in progress.
         """
         return self._has_no_route
 
@@ -198,7 +211,10 @@ class SwitchingLink(NodeLink):
                 return
 
     def _seconds_until_start(self) -> float | None:
-        """Returns the seconds until the node's relay task should be started; ``None`` if no start is planned."""
+        """Returns the seconds to wait before starting dnet-tui's relay service (its fallback for SSH) on this node.
+
+        Returns ``None`` if the relay service is not needed, is not allowed, or has failed permanently.
+        """
         ssh = self._ssh.access_status
         is_needed = self._chosen or (ssh is not None and ssh.obstacle is not None)
         if not is_needed or not self._relays.covers(self._node_id) or self._retry_at == math.inf:

@@ -1,4 +1,4 @@
-"""Looks up times within the periods that a recording covers. Does no I/O."""
+"""Looks up times in a recording of a cluster's history, which may have gaps. Does no I/O."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ _TIME_OF_DAY = re.compile(r"\d\d?:\d\d(:\d\d)?", re.ASCII)
 
 
 def nearest_recorded(spans: Spans, at: float, direction: int = 0) -> float:
-    """Returns ``at`` if it lies within one of the recorded periods ``spans``, otherwise the nearest time that does.
+    """Returns the time closest to ``at`` for which the cluster's history was recorded.
 
-    A ``direction`` of 1 prefers the next recorded time and -1 the previous one, even if the other is nearer. ``spans``
-    must not be empty.
+    ``spans`` lists the recorded periods, and must not be empty. If ``at`` falls between two periods, ``direction``
+    chooses between them: 1 for the later period, -1 for the earlier one, and 0 for the nearer one.
     """
     if any(start <= at <= end for start, end in spans):
         return at
@@ -29,7 +29,11 @@ def nearest_recorded(spans: Spans, at: float, direction: int = 0) -> float:
 
 
 def around(spans: Spans, at: float) -> tuple[float | None, float | None]:
-    """Returns (last recorded time before ``at``, first recorded time after it), for a time that was not recorded."""
+    """Returns the start and end of the gap in a recording that contains the time ``at``.
+
+    ``spans`` lists the recorded periods. The start is ``None`` if nothing was recorded before ``at``. The end is
+    ``None`` if nothing was recorded after ``at``.
+    """
     return (
         max((end for _, end in spans if end < at), default=None),
         min((start for start, _ in spans if start > at), default=None),
@@ -39,11 +43,11 @@ def around(spans: Spans, at: float) -> tuple[float | None, float | None]:
 def resolve_time(text: str, now: float, spans: Spans = (), shown: float | None = None, *, file: bool = False) -> float:
     """Parses a time that the user typed, such as ``14:32``, into a Unix time. Raises ``ValueError``.
 
-    During a replay, ``shown`` is the time on screen and ``spans`` are the recorded periods. A time of day without a
-    date then means the nearest such time within the recording.
+    During a replay, ``shown`` is the time on screen and ``spans`` lists the recorded periods. If the user typed no
+    date, a date within the recording is preferred. Among several such dates, the one closest to ``shown`` is chosen.
 
-    Set ``file`` when replaying an exported file. Durations and weekdays then count back from the end of the file, and
-    only ``today`` and ``yesterday`` are relative to ``now``.
+    Set ``file`` when replaying an exported file. Durations and weekdays then count back from the end of the file. Only
+    ``today`` and ``yesterday`` remain relative to ``now``.
     """
     if not spans or shown is None:
         return parse_time(text, now)

@@ -56,10 +56,10 @@ class ChannelStream(BufferedChannel, EngineStream):
         return True
 
     def _mark_short(self) -> None:
-        """Stops counting this stream's SSH session against the limit for long-lived sessions.
+        """Stops counting this stream's SSH session against dnet-tui's limit on long-lived sessions.
 
-        sshd takes a moment to close a session. Meanwhile, a new long-lived stream should wait for it instead of
-        failing.
+        The stream is idle or closing, so its session can soon be reused. If the session still counted, a new long-lived
+        stream could be refused instead of waiting for it.
         """
         if self.slot is not None:
             self.slot.set_use(StreamUse.SHORT)

@@ -90,7 +90,8 @@ class ServiceHealth(Struct, frozen=True):
 def task_word(task: Task, node: Node | None = None) -> str:
     """Returns the simplified state that tables show for a task, such as ``running``, ``starting`` or ``failed``.
 
-    ``node`` is the task's node. While it is down, the last reported state may be outdated, so ``unknown`` is returned.
+    ``node`` is the task's node. If that node is down, a task that has not ended is shown as ``unknown``, because its
+    last reported state may be outdated.
     """
     if task.is_over:
         return _ENDED_STATES.get(task.state, "shutdown")
@@ -243,10 +244,10 @@ def restarts_immediately(service: Service) -> bool:
 def exit_loop(
     service: Service, slots: Sequence[SlotHealth], nodes: Mapping[str, Node], now: float, short: float = SHORT_RUN
 ) -> ExitLoop | None:
-    """Detects a restart loop in which a service's tasks keep exiting with 0; returns ``None`` if there is none.
+    """Detects a restart loop in which a service's tasks keep exiting with 0; returns ``None`` if there is no loop.
 
-    A replica is looping if each of its last few tasks exited within ``short`` seconds. Tasks from before the last
-    rollout are ignored.
+    A replica is looping if each of its last few tasks ran only briefly. ``short`` is the limit for a brief run, in
+    seconds. Tasks from before the last rollout are ignored.
     """
     if not restarts_immediately(service):
         return None
@@ -287,9 +288,9 @@ def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[s
 
 
 def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
-    """Returns the IDs of past tasks that predate the service's last change.
+    """Returns the IDs of a service's replaced tasks that were created before the service was last changed.
 
-    Their failures say nothing about the current spec.
+    Failures of those tasks say nothing about the service's current spec.
     """
     if service.update is not None:
         start = service.update.started or 0.0
@@ -301,9 +302,10 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 
 
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
-    """Returns the tasks of replicas that have finished: they exited with 0 and are not about to restart.
+    """Returns the newest task of each replica that has finished its work.
 
-    Not meant for job services.
+    A replica has finished if its task exited with 0 and Swarm is not about to restart it. Do not call this for a job
+    service.
     """
     always = service.restart.condition == "any"
     if restarts_immediately(service) and not service.restart.max_attempts:

@@ -130,13 +130,13 @@ def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> Tra
 
 
 def last_failed(snapshot: Snapshot, service: Service) -> Task | None:
-    """Returns a service's newest task that has an error, or whose container exited by itself."""
+    """Returns the task of a service that failed most recently. A task that exited with 0 counts as failed too."""
     tasks = (one for one in relations(snapshot).tasks_of(service.id) if one.error or one.state == "complete")
     return max(tasks, key=lambda one: one.since or 0, default=None)
 
 
 def _distinct(endpoints: list[TraceEndpoint]) -> tuple[TraceEndpoint, ...]:
-    """Makes endpoint names unique by appending the node ID to duplicates.
+    """Gives the containers in a connectivity test unique names, by appending the node ID to duplicate names.
 
     Duplicates occur when a global service runs on two nodes that have the same hostname.
     """

@@ -31,9 +31,10 @@ _ANSWERS = ("ok", _NO_SUCH_NAME, "server failure", "refused by the server")
 async def diagnose(
     cluster: Cluster, snapshot: Snapshot, source: TraceEnd, client: TraceEndpoint, answer: responses.LookupResult
 ) -> HopOutcome | None:
-    """Explains the failed DNS lookup ``answer``, and returns the result of the connectivity test's DNS step.
+    """Finds out why a DNS lookup failed, and returns the result for the DNS step of a connectivity test.
 
-    Returns ``None`` if the name seems to belong to a host outside Docker, which other checks handle.
+    ``client`` is the container or node that made the lookup. ``answer`` is the response that it got. Returns ``None``
+    if the name seems to belong to a host outside Docker; other checks handle that case.
     """
     name = answer.name
     is_dotted = "." in owners.canonical(name)
@@ -90,9 +91,10 @@ async def _in_hosts_of_node(cluster: Cluster, pair: Pair) -> NetworkFault | None
 
 
 def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -> tuple[str, ...]:
-    """Explains why Docker's DNS does not know a name. Returns (message, fix command, node to run it on, *detail lines).
+    """Explains why Docker's DNS does not know a name. Returns (message, fix command, node for the fix, *detail lines).
 
-    ``elsewhere`` lists the services and containers that have this name on other networks. ``near`` has a similar name.
+    ``elsewhere`` lists the services and containers that have this name on other networks. ``near`` is a similar name
+    that the user may have meant.
     """
     source, client, name = pair.evidence.source, pair.a, pair.target.name
     start = f"{name} does not resolve in {source.name}"
@@ -125,7 +127,10 @@ def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -
 
 
 def _attach(pair: Pair, dns_name: DnsName) -> tuple[str, str]:
-    """Returns the command that attaches the client to the network of ``dns_name``, and the node to run it on."""
+    """Returns (command, node to run it on) to attach a connectivity test's source to the network of ``dns_name``.
+
+    Both strings are empty if the source cannot be attached to that network.
+    """
     service, network = pair.evidence.source.service, dns_name.network
     if service is not None and network.is_swarm:
         return command_line("docker service update --network-add", network.name, service.name), ""
@@ -135,9 +140,9 @@ def _attach(pair: Pair, dns_name: DnsName) -> tuple[str, str]:
 
 
 def nearest_name(snapshot: Snapshot, client: TraceEndpoint, name: str) -> DnsName | None:
-    """Returns the Docker DNS name that the user most likely meant by the misspelled ``name``, if any.
+    """Returns the Docker DNS name that the user most likely meant, if ``name`` looks like a typo.
 
-    Names on the client's own networks are preferred.
+    ``client`` is the container that looked the name up. Names on that container's networks are preferred.
     """
     wanted, entries = owners.canonical(name), list(owners.dns_names(snapshot))
     head, _, tail = wanted.removeprefix(owners.TASKS).partition(".")
@@ -161,6 +166,10 @@ def nearest_name(snapshot: Snapshot, client: TraceEndpoint, name: str) -> DnsNam
 
 
 def _spelling(entry: DnsName, typed: str) -> str:
-    """Returns the name of ``entry``, with ``tasks.`` in front if ``typed`` has it."""
+    """Returns the name to suggest in a "Did you mean …?" message.
+
+    ``typed`` is the name that the user entered. If it starts with ``tasks.`` and ``entry`` is a service, the suggestion
+    keeps that prefix.
+    """
     has_tasks = owners.canonical(typed).startswith(owners.TASKS) and entry.key.kind is Kind.SERVICE
     return f"{owners.TASKS if has_tasks else ''}{entry.name}"

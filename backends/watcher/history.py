@@ -39,10 +39,10 @@ class LoadHistory:
         """The longer history (``LONG`` samples) of each container passed to ``pin``."""
 
     def pin(self, names: Collection[str]) -> None:
-        """Keeps a longer resource usage history for some containers or nodes, such as those on screen.
+        """Keeps ten minutes of metrics for some containers or nodes, instead of the usual four minutes at most.
 
-        ``names`` holds short container IDs and node IDs. Only the ``MAX_PINNED`` most recently pinned IDs keep the
-        longer history.
+        This is meant for the objects on screen. ``names`` holds short container IDs and node IDs. Only the last
+        ``MAX_PINNED`` IDs passed to this method keep the longer history.
         """
         for name in names:
             self._pinned[name] = self._pinned.pop(name) if name in self._pinned else self._values(name)
@@ -50,7 +50,7 @@ class LoadHistory:
             del self._pinned[name]
 
     def add(self, node_id: str, loads: Mapping[str, Load], at: float) -> None:
-        """Adds one sample of metrics for a node and all its containers; ``at`` is in seconds."""
+        """Adds one sample of metrics for a node and all its containers. ``at`` is the sample's time, in seconds."""
         steps, names = self._steps.setdefault(node_id, deque()), tuple(loads)
         number = int(at // STEP)
         passed = max(0, number - self._last.get(node_id, 0))
@@ -106,9 +106,10 @@ class LoadHistory:
 
 
 def _in_order(step: _Step, names: Collection[str]) -> array[int]:
-    """Reorders the stored metrics of one sample (``step``) to match the container IDs in ``names``.
+    """Returns the metrics of one stored sample, reordered to match the container IDs in ``names``.
 
-    A container that is not in the sample gets zeros.
+    ``step`` is the sample: container IDs, and a flat array of their metrics. A container that is missing from the
+    sample gets zeros.
     """
     at = {name: number * _WIDTH for number, name in enumerate(step[0])}
     values = array("H")

@@ -10,9 +10,10 @@ from tui.actions.spec import ActionContext, ActionSpec, ChangeLines, LineBuilder
 
 
 def _line_builder(verb: str) -> LineBuilder:
-    """Returns a function that builds the commands to stop, restart or remove a Compose project's containers.
+    """Returns a function that builds the docker commands for an action on a Compose project's containers.
 
-    ``stop`` is a toggle: it starts a project that is already stopped.
+    ``verb`` is ``stop``, ``restart`` or ``remove``. The ``stop`` action is a toggle: if no container is running, it
+    starts the containers instead.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

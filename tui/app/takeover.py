@@ -44,7 +44,11 @@ class Takeover:
         return self.snapshot is None or bool(live.link.problem) or self.snapshot.listed.keys() <= live.listed.keys()
 
     def prepare(self, driver: FrameDriver) -> None:
-        """Lets Textual's ``driver`` continue from the start-up screen. Call this before the driver starts."""
+        """Hands the terminal's state over from the start-up screen to Textual's driver.
+
+        Call this before the driver starts. The driver's output is suppressed for now, so the start-up screen stays
+        visible.
+        """
         self._terminal = driver
         driver.memory, driver.keyboard = self._startup.memory, self._startup.keyboard
         driver.held = True

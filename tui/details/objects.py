@@ -22,7 +22,7 @@ NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 class MaybeElsewhere(str):
     """A "not found" error message for an object that may exist on a node that dnet-tui is not connected to.
 
-    When a command typed at the ``:`` prompt fails with this type of message, the prompt tries to connect to those
+    When a command typed at the ``:`` prompt fails with this type of message, dnet-tui tries to connect to the remaining
     nodes.
     """
 
@@ -42,7 +42,11 @@ class MaybeElsewhere(str):
 
 
 def message_of(error: ValueError) -> str:
-    """Returns an error's message. Unlike ``str(error)``, this preserves the ``str`` subclass ``MaybeElsewhere``."""
+    """Returns an error's message, without converting it to a plain ``str``.
+
+    The message may be a ``MaybeElsewhere``, a ``str`` subclass which signals that an object may be on another node.
+    ``str(error)`` would lose that type.
+    """
     return next((arg for arg in error.args if isinstance(arg, MaybeElsewhere)), str(error))
 
 
@@ -185,7 +189,7 @@ def format_kinds(kinds: Iterable[Kind]) -> str:
 def is_connected(snapshot: Snapshot, node_id: str) -> bool:
     """Returns whether dnet-tui is connected to a node's engine.
 
-    Always true for the engine that dnet-tui connected to first.
+    Always true for the engine that dnet-tui connects to directly, which is the engine of the docker context.
     """
     if node_id in ("", snapshot.node_id):
         return True
@@ -194,7 +198,10 @@ def is_connected(snapshot: Snapshot, node_id: str) -> bool:
 
 
 def unreached_nodes(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the nodes that are up, but that dnet-tui has tried and not yet managed to connect to."""
+    """Returns the IDs of the nodes to which dnet-tui has tried to connect, so far without success.
+
+    Nodes that are down are left out.
+    """
     nodes = (snapshot.nodes.get(id) for id, link in snapshot.links.items() if link.state not in ("live", "stale"))
     return [node.id for node in nodes if node is not None and node.state != "down" and node.id != snapshot.node_id]
 

@@ -141,7 +141,7 @@ def _band(band: Sequence[int], groups: Sequence[ResultGroup], cells: int, differ
         _side_by_side(targets, width),
         _side_by_side([BLANK] * len(band), width),
         *body,
-        ((note, "muted"), ("; common lines are grey", "faint")),
+        ((note, "muted"), ("; identical lines are grey", "faint")),
         BLANK,
     ]
 

@@ -18,9 +18,10 @@ def _size(rows: list[str]) -> int:
 
 
 class _LazyRows(NamedTuple):
-    """Placeholder for the scrollback rows ``start`` to ``stop - 1``, which ``make`` builds when they are first read.
+    """Placeholder for scrollback rows that are not built until they are first read.
 
-    ``size`` is the memory in bytes that their source text takes until then.
+    It covers the row numbers in ``range(start, stop)``. ``size`` is the memory in bytes that the rows' source text
+    takes. ``make`` is the function that builds the rows.
     """
 
     start: int
@@ -61,10 +62,10 @@ class Scrollback:
         return self._rows[max(start - self.first, 0) : max(stop - self.first, 0)]
 
     def extend_lazily(self, count: int, size: int, make: Callable[[], list[str]]) -> None:
-        """Adds ``count`` rows that are only built, by calling ``make``, when they are first read.
+        """Adds ``count`` rows, but does not build them until they are first read.
 
-        When a program prints very fast, most rows are dropped unread, so this saves work. ``size`` is the memory in
-        bytes that ``make`` holds.
+        This saves work when a program prints very fast, because most rows are then dropped unread. ``make`` is the
+        function that builds the rows. ``size`` is the memory in bytes that the rows' source text takes until then.
         """
         self._pending.append(_LazyRows(self.stop, self.stop + count, size, make))
         self._bytes += size

@@ -1,7 +1,7 @@
 """Formats table cells for the plain-text output of subcommands, using the same data as the JSON output.
 
-``TableSpec.cli_columns`` selects the columns. So that ``awk`` can split a row, no cell is empty and only the last cell
-may contain spaces.
+``TableSpec.cli_columns`` selects the columns. No cell is empty, and only the last cell of a row may contain spaces.
+This lets ``awk`` split the rows.
 """
 
 from __future__ import annotations
@@ -74,14 +74,14 @@ def write(records: Iterable[Record], column_spec: str, args: Arguments, style: p
 def columns(column_spec: str, wide: bool) -> tuple[list[str], str]:
     """Returns the names and alignments of the columns to print, such as ``(["name", "size"], "lr")``.
 
-    In ``column_spec="name size id+"``, the ``+`` means that ``id`` appears only in wide output.
+    ``column_spec`` lists column names, separated by spaces. A name that ends in ``+`` is printed only in wide output.
     """
     names = [name.rstrip("+") for name in column_spec.split() if wide or not name.endswith("+")]
     return names, "".join("r" if name in _RIGHT else "l" for name in names)
 
 
 def cells(names: list[str], record: Record, now: float) -> list[Line]:
-    """Formats the fields ``names`` of one object as the cells of a printed table row.
+    """Formats one object as the cells of a printed table row. ``names`` lists the columns.
 
     An empty value becomes ``-``. Spaces become ``_``, except in the last column.
     """

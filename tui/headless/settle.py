@@ -162,7 +162,7 @@ def _no_link(node: Node, ssh: bool) -> str:
 
 @dataclass(frozen=True, slots=True)
 class ConnectedCluster:
-    """The cluster that a CLI command operates on, with the settings of its docker context and its output.
+    """The cluster that a CLI command operates on, together with the docker context's settings and the output style.
 
     The connection may not be established yet.
     """
@@ -183,9 +183,10 @@ class ConnectedCluster:
 
 
 async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> bool:
-    """Waits up to ``seconds`` for the cluster's next change. Returns ``False`` on timeout.
+    """Waits for the next change of the cluster state. Returns ``False`` if the timeout, ``seconds``, expires first.
 
-    Earlier changes do not count, so await nothing else between reading the snapshot and this call.
+    Do not await anything between reading the snapshot and calling this function. A change during that await would be
+    missed.
     """
     changed = asyncio.Event()
     unsubscribe = cluster.subscribe(lambda _: changed.set())
@@ -211,17 +212,18 @@ def starting_links(cluster: Cluster) -> frozenset[str]:
 
 
 def starts_links(cluster: Cluster) -> bool:
-    """Returns whether dnet-tui automatically starts its relay service for a node that SSH cannot reach.
+    """Returns whether dnet-tui automatically starts its relay service on a node that SSH cannot reach.
 
-    That is a temporary swarm service with root access, so callers should then contact only the nodes that they need.
+    The relay service is a temporary swarm service with root access. If this returns true, contacting a node may start
+    that service. Callers should then contact only the nodes that they need.
     """
     return cluster.nodes is not None and cluster.nodes.swarm_link.automatic
 
 
 async def contact(cluster: Cluster, only: frozenset[str] | None) -> None:
-    """Starts connecting to the nodes with the IDs in ``only``, or to all nodes if ``only`` is ``None``.
+    """Starts connecting to nodes, without waiting for their data to load.
 
-    Does not wait for their data to load.
+    ``only`` holds the IDs of the nodes to connect to; ``None`` means all nodes.
     """
     if cluster.nodes is None or not starts_links(cluster):
         return  # ``cluster.watch`` has already started connecting to all nodes

@@ -148,9 +148,10 @@ class LogFeed:
 
     @property
     def over(self) -> str:
-        """Why the log has ended, such as ``the log ended with its task``; empty if it has not.
+        """Why the log has ended, such as ``the log ended with its task``; empty if it has not ended.
 
-        Unlike ``ended``, this may be set while the last lines are still arriving.
+        For a task's log, this is set as soon as the task ends, while its last lines may still be arriving. The
+        attribute ``ended`` is set only after reading has stopped.
         """
         return self.ended or (self._why_over() if self._is_over() else "")
 
@@ -290,7 +291,10 @@ class LogFeed:
         return container is not None and container.state == "running"
 
     async def _until(self, condition: Callable[[], bool], limit: float | None = None) -> None:
-        """Waits up to ``limit`` seconds for ``condition``, rechecking it whenever tasks or containers change."""
+        """Waits until ``condition()`` is true, rechecking it whenever tasks or containers change.
+
+        ``limit`` is a timeout in seconds. No error is raised when it expires.
+        """
         satisfied = asyncio.Event()
 
         def changed(changes: Changes) -> None:
@@ -346,8 +350,8 @@ class LogFeed:
     async def _newest(self) -> list[LogLine] | None:
         """Fetches each task's latest log lines, to check whether the live stream missed any.
 
-        It follows the log until a timeout: after a network partition, a manager may refuse requests without
-        ``--follow``.
+        After a network partition, a manager may refuse log requests that lack ``--follow``. This request therefore uses
+        ``--follow``, and is ended by a timeout. Returns ``None`` if the request fails.
         """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
@@ -422,9 +426,11 @@ class LogFeed:
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Starts reading logs directly from the ``missing`` nodes, whose logs are not arriving via the manager.
+        """Starts or stops reading logs directly from nodes, as a fallback for reading them through the manager.
 
-        For each node that is no longer missing, stops doing so and returns the time at which its outage began.
+        ``missing`` holds the IDs of the nodes whose log lines are not arriving through the manager. Direct reading
+        starts for those nodes, and stops for nodes that have recovered. Returns the time at which each recovered node's
+        outage began.
         """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
@@ -445,7 +451,7 @@ class LogFeed:
         return since
 
     async def _read_direct(self, task: Task, last: float | None) -> None:
-        """Reads a task's log directly from its node, for when the manager does not relay it.
+        """Reads a task's log directly from its node. Used when the manager does not pass on that node's log lines.
 
         ``last`` is the time of the last log line received from that node.
         """
@@ -480,7 +486,7 @@ class LogFeed:
         )
 
     async def _late(self, lines: list[LogLine]) -> list[LogLine]:
-        """Returns those of ``lines`` that the live log stream missed, after giving it time to catch up."""
+        """Waits for the live log stream to catch up, then returns the given lines that it still has not delivered."""
         while True:
             newest = self._seen.newest
             lines = [line for line in lines if line.time and line.time > newest.get(line.source, 0.0)]

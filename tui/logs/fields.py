@@ -112,7 +112,8 @@ def _fields(text: str) -> list[tuple[str, str]] | None:
 def _flat(pairs: _Object, prefix: str = "") -> Iterator[tuple[str, str]]:
     """Yields (name, value) for each field of a JSON log line. Nested names are dotted: ``request.method``.
 
-    Raises ``ValueError`` for a very long ``prefix``, because repeating it in every name could use too much memory.
+    ``prefix`` is the dotted path of the enclosing object. Raises ``ValueError`` if that path is very long, because
+    repeating it in every name could use too much memory.
     """
     if len(prefix) > _MAX_PATH:
         raise ValueError(prefix)

@@ -77,7 +77,7 @@ class Skeleton:
             self.attributes = None
 
     def mark_left(self) -> None:
-        """Records that the app has left the terminal's alternate screen, so ``restore`` skips that step."""
+        """Records that the app has left the terminal's alternate screen, so ``restore`` need not leave it again."""
         self._shown = False
 
     def _disable_echo(self) -> None:

@@ -1,10 +1,11 @@
 """Measures how much of this program's output is still in transit to the user over SSH.
 
-A slow connection does not make writes block: sshd buffers 2 MB, which can be minutes of output. Instead, this module
-reads the TCP connection's unacknowledged bytes, which Linux lets any user do (``sock_diag(7)``).
+The measure is the number of unacknowledged bytes on the TCP connection. Linux lets any user read that number
+(``sock_diag(7)``).
 
-Querying the terminal is not an option. Its reply could arrive after the program has exited, or end up as input to a
-shell.
+Two simpler methods do not work. Blocking writes come too late to reveal a slow connection, because sshd buffers 2 MB,
+which can be minutes of output. Timing the terminal's reply to an escape sequence is unsafe, because the reply could
+arrive after the program has exited, or end up as input to a shell.
 """
 
 from __future__ import annotations
@@ -58,7 +59,8 @@ def ssh_connection(environ: Mapping[str, str], descriptor: int) -> str:
 class Backlog:
     """Estimates how much terminal output has not yet reached the user's SSH client.
 
-    The kernel is asked about the TCP send queue only when more than ``MAX_BYTES`` may be undelivered.
+    It counts the bytes written. Only when that count exceeds ``MAX_BYTES`` does it ask the kernel how many are still in
+    the TCP send queue.
     """
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:

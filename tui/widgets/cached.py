@@ -40,10 +40,10 @@ class CachedWidget(Widget):
     def refresh_rows(
         self, old: Sequence[Any], new: Sequence[Any], bars: tuple[range, range] = (range(0), range(0)), top: int = 0
     ) -> None:
-        """Repaints only the rows that differ between ``old`` and ``new``, or where the scroll bar has moved.
+        """Repaints only the rows whose content or scroll bar cell has changed.
 
-        ``bars`` gives the rows that the scroll bar's thumb covered before and covers now. The scroll bar starts at row
-        ``top`` of the widget.
+        ``old`` and ``new`` hold the content of each row before and after the change. ``bars`` holds the rows of the
+        scroll bar's thumb before and after the change. ``top`` is the widget row at which the scroll bar starts.
         """
         (width, room), height = self.size, max(len(old), len(new))
         if not width or not room:
@@ -70,8 +70,8 @@ class CachedWidget(Widget):
     def render_lines(self, crop: Region) -> list[Strip]:
         """Returns the widget's lines from its cache, rendering those that are missing.
 
-        Skips Textual's styles and filters, because each of them would copy every line. They are not needed: ``Painter``
-        has already adapted the colours and characters to the terminal.
+        Textual's styles and filters are skipped, because applying them would copy every line. ``Painter`` makes them
+        unnecessary: it has already adapted the colours and characters to the terminal.
         """
         size, strips = self.size, self._strips
         if size != self._painted_for:

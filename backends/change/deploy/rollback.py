@@ -23,9 +23,12 @@ from backends.state.wording import listing
 
 
 def chosen_revision(state: StackState, number: str) -> Revision:
-    """Returns the stack revision to roll back to: the one numbered ``number``, or the default if ``number`` is empty.
+    """Returns the stack revision to roll back to.
 
-    Raises ``BadCommand`` if there is no such revision, or if it cannot be read.
+    ``number`` is the revision number that the user typed. If it is empty, the newest revision that worked is chosen.
+    That choice skips revisions that match the running services, unless the last deploy failed.
+
+    Raises ``BadCommand`` if the revision does not exist or cannot be read.
     """
     if not state.revisions:
         if not state.services:
@@ -48,8 +51,9 @@ def chosen_revision(state: StackState, number: str) -> Revision:
 async def with_revision(
     request: StackRollback, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
 ) -> tuple[StackRollback, Snapshot]:
-    """Adds the default revision number to a ``dnet-tui rollback`` command that has none, so that repeating the command
-    later restores the same revision.
+    """Fills in the revision number of a ``dnet-tui rollback`` command, if the user omitted it.
+
+    Repeating the command later then restores the same revision.
     """
     revision = request.revision or str(chosen_revision(await read_stack(engine, request.name), "").number)
     return replace(request, revision=revision), snapshot
@@ -58,7 +62,8 @@ async def with_revision(
 async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvironment) -> None:
     """Queues the API requests that restore a stack's services to a saved revision.
 
-    Unlike in a deploy, a job runs again only if its spec changes, and other services do not wait for it to complete.
+    Jobs are treated differently than in a deploy. A job runs again only if its spec changes. Services that depend on a
+    job do not wait for it to complete.
     """
     state = await read_stack(recorder.engine, request.name)
     revision = chosen_revision(state, request.revision)
@@ -89,10 +94,10 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
 
 
 async def _resolve_references(recorder: Recorder, revision: Revision, specs: Mapping[str, Spec]) -> None:
-    """Updates the secret and config IDs in the saved service ``specs``, by looking up each name in the swarm.
+    """Updates the secret and config IDs in a saved revision's service specs, in place.
 
-    An ID changes if the secret or config has been recreated since the revision was saved; that adds a warning. Raises
-    ``BadCommand`` if one no longer exists.
+    A secret or config has a new ID if it was recreated after the revision was saved. The user is then warned that its
+    content may differ. Raises ``BadCommand`` if a secret or config no longer exists.
     """
     ids = {
         (noun, item["Spec"]["Name"]): item["ID"]

@@ -1,5 +1,6 @@
-"""Defines the flags of ``docker image pull``, ``rm``, ``tag`` and ``prune`` and of ``docker builder prune``, and builds
-their API requests.
+"""Defines the flags and builds the API requests of the commands that change images or the build cache.
+
+These are ``docker image pull``, ``rm``, ``tag`` and ``prune``, as well as ``docker builder prune``.
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class ImagePrune(Prune):
 
 
 async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Queues the API request for ``docker pull`` in ``recorder``, with the registry credentials, without sending it."""
+    """Queues the API request for ``docker pull``. The request includes the user's registry credentials."""
     if problem := reference_error(request.name):
         raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)

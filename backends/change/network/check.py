@@ -146,8 +146,9 @@ def _subnets(
 def _pool(
     overlay: bool, swarm_scope: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
-    """Reports an error if a network is created without ``--subnet`` and Docker's default address pools have no free
-    subnet left.
+    """Yields an error if Docker's default address pools have no free subnet left.
+
+    This check is for a network that is created without ``--subnet``.
     """
     if (swarm_scope and not overlay) or Kind.NETWORK not in snapshot.listed:
         return
@@ -212,10 +213,10 @@ def parent_of(request: NetworkCreate) -> str:
 def suggest_subnets(
     subnet: Subnet | None, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet], overlay: bool
 ) -> tuple[str, ...]:
-    """Suggests up to three free subnets to use instead of ``subnet``, searching the addresses around it and Docker's
-    default address pools.
+    """Suggests up to three free subnets to use instead of ``subnet``.
 
-    If ``subnet`` is ``None``, only the default address pools are searched.
+    They come from the addresses near ``subnet`` and from Docker's default address pools. If ``subnet`` is ``None``,
+    they come only from the pools.
     """
     ranges = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
     return subnets.free_subnets(used, ranges)

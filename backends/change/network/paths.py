@@ -74,10 +74,10 @@ def referring_services(container: Container, network: Network, snapshot: Snapsho
 
 
 def describe_lost_peers(container: Container, network: Network, snapshot: Snapshot) -> str:
-    """Returns a warning that names the services and containers that could no longer reach ``container`` if it were
-    disconnected from ``network``.
+    """Returns the warning to show before ``container`` is disconnected from ``network``.
 
-    The warning also names those that could still reach it over another network.
+    The warning names the services and containers that would lose access to the container. It also names those that
+    would keep access over another network.
     """
     index = relations(snapshot)
     rest = [n for n in snapshot.networks.values() if n.id != network.id and index.attachment(container, n) is not None]

@@ -60,7 +60,10 @@ def read_address(text: str) -> IPv4Address | IPv6Address | None:
 
 
 def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tuple[UsedSubnet, ...]:
-    """Returns the subnets known to be in use, by the networks in ``snapshot`` or by the host ``routes``."""
+    """Returns the subnets that are already in use by Docker networks or by routes on the nodes.
+
+    ``routes`` holds the entries of the nodes' routing tables.
+    """
     used: list[UsedSubnet] = []
     for network in (*snapshot.networks.values(), *snapshot.relay_networks.values()):
         if network.config_only:
@@ -134,10 +137,10 @@ def free_subnets(used: Sequence[UsedSubnet], ranges: Iterable[tuple[str, int]], 
 
 
 def _gaps(pool: Subnet, length: int, used: Sequence[Subnet]) -> Iterator[Subnet]:
-    """Yields the subnets of ``pool`` that overlap nothing in ``used``, lowest address first.
+    """Yields the free subnets in the address range ``pool``, lowest address first.
 
-    ``length`` is their prefix length, such as 24. Each used range is skipped in one step, because a pool may contain
-    millions of subnets.
+    ``length`` is the prefix length of the subnets to yield, such as 24. ``used`` lists the subnets that are taken. A
+    pool may contain millions of subnets, so the search jumps over each taken range in one step.
     """
     size = 1 << (pool.max_prefixlen - length)
     at, end = int(pool.network_address), int(pool.broadcast_address)

@@ -26,8 +26,9 @@ _RESOURCES = (
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
     """Returns a copy of the cluster state without the given tasks, to simulate scheduling after they have stopped.
 
-    The copy is marked as having a complete task list; otherwise the scheduling checks would report "unknown". That is
-    safe because all tasks that reserve resources have been fetched.
+    The copy's task list is marked as complete, because the scheduling checks report "unknown" for an incomplete list.
+    Some tasks may in fact be missing. They do not affect the result, because all tasks that reserve resources have been
+    fetched.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -46,10 +47,10 @@ def is_too_small(node: Node, resources: Resources) -> bool:
 
 
 def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Service, int, set[str]]]:
-    """Finds the services whose pending tasks could start once the tasks with the IDs in ``ended`` have stopped and
-    freed their resources.
+    """Finds the services whose pending tasks could take the resources that stopping tasks will free.
 
-    Yields (service, number of pending tasks, IDs of the nodes that could then run them).
+    ``ended`` holds the IDs of the stopping tasks. Yields (service, number of pending tasks, IDs of the nodes that could
+    then run the pending tasks).
     """
     waiting: dict[str, list[str]] = {}
     for task in snapshot.tasks.values():
@@ -67,9 +68,9 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Adjusts the predicted ``effects`` of a service update for new tasks that may not fit on any node.
+    """Returns the predicted effects of a service update, with a warning added if new tasks may not fit on any node.
 
-    With ``stop-first``, such a task stays pending after the old one has stopped. With ``start-first``, the update
+    With ``stop-first``, such a task stays pending after the old task has stopped. With ``start-first``, the update
     stalls. ``service`` must already have the new spec.
     """
     start_first = any(map(_starts_first, effects))
@@ -127,9 +128,10 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Yields a "may stay pending" prediction for each task replacement in ``effects`` that stops the old task first.
+    """Yields a warning for each task in ``effects`` that is stopped before its replacement starts.
 
-    ``reason`` tells the user why no node may have enough capacity for the new task.
+    The warning predicts that the replacement may stay pending. ``reason`` is the explanation shown to the user, such as
+    ``there is capacity for 2 of 3 tasks``.
     """
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
@@ -141,7 +143,7 @@ def _starts_first(effect: PredictedEffect) -> bool:
 
 
 def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
-    """Returns whether stopping the task ``old`` frees enough resources on its node for its replacement.
+    """Returns whether a task's replacement fits on the same node, using only the resources that the old task frees.
 
     ``service`` has the updated spec that the replacement will use.
     """
@@ -155,9 +157,10 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Predicts which of a docker command's new tasks may stay pending because the nodes cannot fit all of them at once.
+    """Yields warnings for replacement tasks that may stay pending because a docker command starts too many tasks.
 
-    ``services`` and the nodes in ``snapshot`` must already include the command's changes.
+    Each task may fit on its own, while the nodes lack the capacity for all of them together. ``services`` and the nodes
+    in ``snapshot`` must already include the command's changes.
     """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -194,10 +197,10 @@ def contended(
 
 
 def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
-    """Returns how much CPU or memory other services can reserve while still leaving room for ``count`` new tasks of
-    ``service``, in the worst case.
+    """Returns how much CPU or memory other services can reserve without blocking the new tasks of ``service``.
 
-    ``free`` is the unreserved amount on each node. ``wanted`` is the amount that one new task reserves.
+    The result assumes the worst distribution of those reservations across the nodes. ``free`` is the unreserved amount
+    on each node. ``wanted`` is the amount that one new task reserves. ``count`` is the number of new tasks.
     """
     if not wanted or not free:
         return float("inf")

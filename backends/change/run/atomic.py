@@ -110,8 +110,9 @@ class AtomicBatch(Batch):
     async def _undo(
         self, applied: Sequence[tuple[Prepared, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Undoes the docker commands in ``applied``, in reverse order. Returns a message that lists what was and was
-        not undone.
+        """Undoes the docker commands that have already run, in reverse order.
+
+        Returns a message that lists which changes were undone and which could not be.
         """
         undone, left = [], []
         for prepared, tracker in reversed(applied):
@@ -142,7 +143,10 @@ class AtomicBatch(Batch):
     async def _restore_ports(
         self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Publishes service ports again after a change that had to unpublish them. Returns any error message."""
+        """Publishes service ports again after a change that had to unpublish them.
+
+        Returns an error message, or an empty string on success.
+        """
         planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in planned if isinstance(why, str)]
         parts = [(request, part) for request, part in planned if not isinstance(part, str)]
@@ -171,9 +175,9 @@ class AtomicBatch(Batch):
 async def prepare_atomic(
     changer: Changer, request: AtomicSequence, *, expected: Collection[Key]
 ) -> AtomicBatch | tuple[FlagError, ...]:
-    """Plans the docker commands in ``request`` so that either all or none take effect. Changes nothing yet.
+    """Plans several docker commands as one all-or-nothing change, without running them.
 
-    Raises the same exceptions as ``prepare_all``.
+    If a command is invalid, returns its errors instead. Exceptions from ``prepare_all`` propagate.
     """
     batch = await prepare_all(changer, request.parts, expected=expected, in_order=True)
     if not isinstance(batch, Batch):
@@ -238,11 +242,10 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether a temporary service update, such as removing the published ports, has gone far enough for the
-    next command to run.
+    """Returns whether the next command can run after a temporary service update, such as removing published ports.
 
-    It is enough that the service's old tasks have stopped. The new tasks need not be running, because the service may
-    have been broken already.
+    The next command can run once the service's old tasks have stopped. It does not wait for the new tasks: if the
+    service was already broken, they might never run.
     """
     if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

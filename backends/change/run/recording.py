@@ -26,11 +26,13 @@ from backends.redaction import redacted_text
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """Builds the list of steps of a change that consists of several docker commands, so that the change can be finished
-    or undone if it is interrupted.
+    """Builds the crash recovery record for a change that consists of several docker commands.
 
-    The first commands in ``parts`` may be temporary, such as unpublishing a service's ports. ``restores[n]`` is then
-    the command that reverts ``parts[n]`` at the end.
+    The record lists the change's steps, so that an interrupted change can be finished or undone.
+
+    ``parts`` holds the commands in order. The first few may make temporary changes, such as unpublishing a service's
+    ports. ``restores`` holds the commands that revert those temporary changes at the end: ``restores[n]`` reverts
+    ``parts[n]``.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -74,7 +76,10 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
 
 
 def step_of(write: ApiCall, prepared: Prepared) -> Step:
-    """Describes one API request as a ``Step``, so that its command can be finished or undone after a crash."""
+    """Returns the ``Step`` that represents the API request ``write`` in the crash recovery file.
+
+    ``prepared`` is the planned docker command that sends the request.
+    """
     path = write.parsed
     collection, name, action, params = path.collection, path.name, path.action, path.params
     noun, id, before, targets = collection.removesuffix("s"), "", "", prepared.compiled.targets
@@ -98,9 +103,10 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
 
 
 class WriteRecorder:
-    """Records the progress of a command's API requests, so that it can be finished or undone after a crash.
+    """Records which of a docker command's API requests were sent, so that the command can be recovered after a crash.
 
-    If the outcome of a request is unknown, neither ``accepted`` nor ``rejected`` is called.
+    Call ``sending`` before each request. Then call ``accepted`` or ``rejected``, depending on the engine's response.
+    Call neither if the outcome is unknown.
     """
 
     def __init__(self, tracker: Tracker, prepared: Prepared, now: Callable[[], float], api_version: str) -> None:
@@ -122,7 +128,10 @@ class WriteRecorder:
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Notes on disk that the API request ``write`` is about to be sent. ``number`` is its position, from 0."""
+        """Notes in the crash recovery file that an API request is about to be sent.
+
+        ``number`` is the index of the request among the API requests of its docker command.
+        """
         self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
         path = write.parsed
         spec = write.body if target is None else target.result_of(write)
@@ -139,7 +148,7 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Marks an API request as successful in the crash recovery record, without writing it to disk yet."""
+        """Records that an API request has succeeded. The crash recovery file is not updated until the next save."""
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
         changed = {at: replace(steps[at], state=state) for at in self._previous}
@@ -177,7 +186,11 @@ def _line(*words: str) -> str:
 
 
 def _stored(request: Request | None) -> str:
-    """Returns ``request`` as a command line to save for crash recovery, or ``""`` if it uses secrets or stdin."""
+    """Returns the command line to save in the crash recovery file for ``request``.
+
+    Returns an empty string if the command contains a secret, which must not be saved. Also returns an empty string if
+    the command reads stdin, because that input could not be supplied again.
+    """
     if request is None:
         return ""
     request = replace(request, node="")

@@ -112,7 +112,7 @@ class ChangeRecord:
 
     @property
     def half_done(self) -> bool:
-        """True if some but not all of the operation's API requests may have been applied."""
+        """True if the change may be partly applied: its steps are neither all done nor all pending."""
         return {step.state for step in self.steps} not in ({StepState.DONE}, {StepState.PENDING})
 
 
@@ -180,9 +180,10 @@ class InUse(Exception):
 
 
 class Operation:
-    """Saves a multi-step change's progress to a file, so that it can be finished or undone after a crash.
+    """Saves a multi-step change's progress to a file, so that the change can be finished or undone after a crash.
 
-    Write errors are ignored: ``Journal`` writes to the same directory and already warns about them.
+    Errors in writing the file are ignored. The log of changes (``Journal``) is stored in the same place, and it already
+    warns the user if writing fails.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
@@ -238,11 +239,18 @@ class Operation:
             self._descriptor = None
 
     def part(self, number: int, *, undoes: bool = False) -> Tracker:
-        """Returns a progress tracker for the docker command at index ``number`` of this multi-step change."""
+        """Returns a progress tracker for one docker command of this multi-step change.
+
+        ``number`` is the command's index. Set ``undoes`` to track the undoing of that command instead.
+        """
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
-        """Saves the progress of the steps in ``changed``, so that the operation can be resumed after a crash."""
+        """Updates some steps of this multi-step change, and saves its progress to the crash recovery file.
+
+        ``changed`` maps a step's index to its new value. With ``store=False``, the update stays in memory. The file is
+        deleted once all steps are done.
+        """
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
         if not store:
@@ -264,7 +272,10 @@ class Tracker:
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Saves a docker command's outcome to disk, so that an interrupted operation can be finished or undone."""
+        """Saves the outcome of the tracked docker command to the crash recovery file.
+
+        If the command succeeded, its steps are marked as done. A successful undo marks them as pending again.
+        """
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()
         state, steps = StepState.PENDING if self.undoes else StepState.DONE, self.operation.record.steps

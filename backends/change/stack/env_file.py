@@ -1,7 +1,7 @@
 """Parses ``.env`` files, to find the line on which each variable is set.
 
-Docker Compose computes the real values later. The values here are approximations, for checks that must come before
-Compose runs: finding the paths of other files, and enforcing size limits.
+This module only estimates the variables' values; Docker Compose computes the exact values later. The estimates are
+needed before Compose runs, to find the paths of other files and to enforce size limits.
 """
 
 from __future__ import annotations
@@ -110,10 +110,10 @@ def env_entries(files: Sequence[EnvFile]) -> Iterator[tuple[EnvFile, EnvEntry]]:
 
 
 def estimated_values(files: Sequence[EnvFile], outer: Mapping[str, str]) -> dict[str, str]:
-    """Returns the environment variables in ``outer`` plus those set in the env ``files``. ``outer`` takes precedence.
+    """Returns the variables that env files set, merged with an existing environment.
 
-    References such as ``${OTHER}`` are expanded, in an approximation of what Compose does. Raises ``BadCommand`` if an
-    expanded value is longer than ``MAX_VALUE_BYTES``.
+    ``outer`` is the existing environment, and its values take precedence. References such as ``${OTHER}`` are expanded
+    roughly as Compose would expand them. Raises ``BadCommand`` if an expanded value is longer than ``MAX_VALUE_BYTES``.
     """
     values = dict(outer)
     for file, entry in env_entries(files):

@@ -143,10 +143,10 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
 
 
 def _masked(change: FieldChange, stack: StackChange | None) -> FieldChange:
-    """Redacts the values of secret variables in a changed service setting, before it is shown in a preview.
+    """Redacts passwords and other secret values in a changed service setting, before it is shown in a preview.
 
-    If the new value contains a secret, the old value is hidden entirely, because it may contain an earlier secret that
-    dnet-tui does not know.
+    If the new value contains a secret, the old value is hidden entirely. The old value may contain an earlier secret
+    that dnet-tui would not recognize.
     """
     if stack is None:
         return change
@@ -166,8 +166,10 @@ def _object_name(step: ApiCall) -> str:
 
 
 def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the commands that undo a deploy: roll back changed services and remove new ones, or remove the whole
-    stack if it is new.
+    """Returns the commands that undo a stack deploy.
+
+    If the deploy created the stack, the whole stack is removed. Otherwise, changed services are rolled back and new
+    services are removed.
     """
     if request.name not in snapshot.stacks:
         return Undo(StackRemove(names=(request.name,)))

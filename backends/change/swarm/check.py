@@ -38,7 +38,8 @@ def init(request: SwarmInit, snapshot: Snapshot, context: CheckContext) -> Itera
 def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
     """Yields the reasons why an engine cannot create or join a swarm.
 
-    ``leave`` tells the user how to leave their current swarm. Pass ``""`` to allow an engine that is already in one.
+    ``leave`` is the hint to show if the engine is already in a swarm. If the hint is empty, being in a swarm is not an
+    error.
     """
     if snapshot.in_swarm and leave:
         yield error("This node is already part of a swarm.", "", leave)

@@ -126,9 +126,9 @@ def display(key: str) -> str:
 
 
 def control_character(key: str) -> str:
-    """Returns the ASCII control character that a key such as ``ctrl+g`` sends.
+    """Returns the ASCII control character that a key such as ``ctrl+g`` sends; empty for other keys.
 
-    Returns an empty string if the key sends none, and for ``ctrl+c``, ``ctrl+h`` and ``ctrl+j``, which a shell needs.
+    The result is also empty for ``ctrl+c``, ``ctrl+h`` and ``ctrl+j``, because those keys are reserved for the shell.
     """
     base = normalize_key(key).removeprefix("ctrl+")
     sign = "@" if base == "space" else _CHARACTERS.get(base, base).upper()

@@ -1,1 +1,1 @@
-"""Actions for replaying a cluster's recorded history, and the list of what is unavailable during a replay."""
+"""Actions for replaying a cluster's recorded history. Also defines which features are disabled during a replay."""

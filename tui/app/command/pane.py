@@ -257,9 +257,10 @@ class CommandPane(FooterPopup):
         self._ui.run_action_spec(command.action, command.context)
 
     async def _search(self, text: str, not_found: str) -> None:
-        """Retries the command ``text``, which names an object that may exist only on a node that is not connected yet.
+        """Connects to the remaining nodes, then retries a command that failed because it names an unknown object.
 
-        Connects to those nodes and lists their objects first. ``not_found`` is the error to show if the user cancels.
+        The object may be on one of those nodes. ``text`` is the command. ``not_found`` is the error to show if the user
+        cancels.
         """
         from backends.state.waiting import wait_until
         from tui.actions.line.command import parse
@@ -303,8 +304,10 @@ class CommandPane(FooterPopup):
         return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
 
     def _runnable(self, suggestion: Suggestion) -> ParsedCommand | None:
-        """Parses a completion so that Enter can run it at once. Returns ``None`` if it is invalid or would change the
-        cluster.
+        """Parses a completion so that Enter can run it at once. Returns ``None`` if it is not a valid command.
+
+        Also returns ``None`` for a command that changes the cluster, so that such a command never runs straight from a
+        completion.
         """
         from tui.actions.line.command import parse
 

@@ -144,9 +144,10 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the check shown in a table column, such as ``4789/udp`` for the ``data`` column.
+    """Returns the ID of the check that a table column shows, such as ``4789/udp`` for the ``data`` column.
 
-    Swarm's ports are configurable, so a port's check is found by its position in ``row.checks``.
+    The ID of a port check contains the port number, which can differ between swarms. Such a check is therefore found by
+    its protocol and its position in ``row.checks``.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column

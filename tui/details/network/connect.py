@@ -32,8 +32,8 @@ def effect_rows(
 ) -> list[Line]:
     """Renders a preview of what connecting a container to a network will do.
 
-    It shows the container's resulting interfaces, the containers it can reach, and its DNS names. It also says what
-    would disconnect the container again, such as recreating it.
+    The preview shows the container's resulting interfaces, the other containers that it can reach, and its DNS names.
+    The last section says how long the container stays connected.
     """
     rows: list[Line] = [(("Resulting interfaces", "strong bold"),)]
     rows += [line(f"{a.ipv4 or a.ipv6 or '-':<15} ", (a.network, "muted")) for a in container.networks]
@@ -45,13 +45,13 @@ def effect_rows(
     rows[1:] = [cut_line(row, cells) for row in rows[1:]]
     reached = peers(container, network, snapshot)
     names = listing([*aliases, container.name, container.id[:12]], 5)
-    who = f"{listing(reached, 3)}, as {names}" if reached else f"containers connected later, using the names {names}"
+    who = f"{listing(reached, 3) or 'containers connected later'}, using the names {names}"
     if network.name == "bridge" and not network.is_swarm:
         who = "by IP only: the default bridge has no DNS"
     lifetime = f"across restarts of {container.name}, until it is recreated"
     if container.service_name:
         lifetime = f"until this task ends: the next task of {container.service_name} will not be connected"
     reach = listing(reached, 6) or "no other container yet"
-    for title, text, limit in (("Can reach", reach, 3), ("Reachable from", who, 4), ("Persists", lifetime, 3)):
+    for title, text, limit in (("Can reach", reach, 3), ("Reachable from", who, 4), ("Stays connected", lifetime, 3)):
         rows += [BLANK, ((title, "strong bold"),), *wrapped(text, cells, limit=limit)]
     return rows

@@ -48,7 +48,11 @@ class TopologyModel:
         self._left = 0
 
     def update(self, ctx: RenderContext, *, by_user: bool = False) -> None:
-        """Rebuilds the table from new cluster state. The cursor stays on the same service and network."""
+        """Rebuilds the table from new cluster state. The cursor stays on the same service and network.
+
+        If the selected service disappears from the table, it is reported as removed. Set ``by_user`` to prevent that
+        when the user has only changed the filter.
+        """
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
         self._apply_filter(ctx.snapshot)

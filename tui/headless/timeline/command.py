@@ -89,8 +89,8 @@ def _open_recording(connection: ConnectedCluster) -> RecordedHistory | None:
 def _named(name: str, lanes: Mapping[Key, str], snapshot: Snapshot) -> set[Key]:
     """Returns the keys of the nodes, services or containers that the user means by ``name``, to filter a timeline.
 
-    ``lanes`` maps each object in the timeline to its name. A stack's name selects all its services, and the container
-    of a task selects that task's service. Raises ``UsageError`` if nothing matches.
+    ``lanes`` maps each object in the timeline to its name. Naming a stack selects all its services. Naming a service's
+    container selects the whole service. Raises ``UsageError`` if nothing matches.
     """
     keys = {key for key, lane_name in lanes.items() if lane_name == name}
     keys |= {service.key for service in snapshot.services.values() if service.stack == name}
@@ -107,9 +107,10 @@ def _named(name: str, lanes: Mapping[Key, str], snapshot: Snapshot) -> set[Key]:
 
 
 def _only(timeline: Timeline, keys: set[Key]) -> Timeline:
-    """Returns ``timeline`` with only the incidents and data gaps that concern the objects in ``keys``.
+    """Returns a copy of ``timeline`` that is limited to the objects in ``keys``.
 
-    If ``keys`` includes a service or container, the gaps of all nodes are kept, because it may have run on any node.
+    Both the incidents and the gaps (periods without data) are filtered. A service or container may have run on any
+    node. So if ``keys`` includes a service or container, the gaps of all nodes are kept.
     """
     only_nodes = all(key.kind is Kind.NODE for key in keys)
     return replace(

@@ -49,10 +49,10 @@ class ConnectDialog(Dialog):
     def __init__(
         self, ui: ChangeDialogUi, key: Key, form: Form | None = None, taken: Sequence[tuple[str, str]] = ()
     ) -> None:
-        """Creates the dialog for the container or network ``key``.
+        """Creates the dialog. ``key`` identifies the container or network from which the user opened it.
 
-        When it reopens after a failed attempt, ``form`` restores the user's input. ``taken`` lists the (network ID, IP
-        address) pairs that Docker rejected as already in use.
+        ``form`` and ``taken`` are for reopening the dialog after a failed attempt. ``form`` holds the user's earlier
+        input. ``taken`` lists the (network ID, IP address) pairs that Docker rejected as already in use.
         """
         self._ui, self._key = ui, key
         self._taken = tuple(taken)
@@ -84,7 +84,10 @@ class ConnectDialog(Dialog):
         return form
 
     async def _load_endpoints(self) -> None:
-        """Queries every node for its network endpoints and updates the dialog, which shows cached data until then."""
+        """Queries every node for its network endpoints, then updates the dialog.
+
+        The dialog shows cached data while the query runs.
+        """
         network = self._surveyed_network
         try:
             result = await survey(self._ui.cluster, network)
@@ -252,7 +255,7 @@ class ConnectDialog(Dialog):
         return True
 
     def _reload_if_network_changed(self) -> None:
-        """Loads the IP addresses in use on the selected network, if the selection has changed."""
+        """If the user has selected a different network, starts loading the IP addresses that are in use on it."""
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:
             self._surveyed_network = network.id
@@ -301,9 +304,9 @@ class ConnectDialog(Dialog):
 
 
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:
-    """Returns a copy of ``snapshot`` with the IP addresses in ``taken`` marked as in use.
+    """Returns a copy of ``snapshot`` with more IP addresses marked as in use, so that the form does not suggest them.
 
-    Docker refused them as "already in use", so the form must not suggest them again.
+    ``taken`` lists the (network ID, IP address) pairs that Docker rejected as already in use.
     """
     networks = dict(snapshot.networks)
     for network_id, address in taken:
@@ -317,8 +320,8 @@ def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapsho
 def disconnect(ui: ChangeDialogUi, network_key: Key, holder: Key) -> None:
     """Disconnects a container from a network, after asking the user to confirm.
 
-    ``holder`` identifies the container, or an endpoint that a deleted container left behind. Such an endpoint is
-    removed with ``--force``.
+    ``holder`` is normally the container's key. It can also be the key of an endpoint that a deleted container left
+    behind. Such an endpoint is removed with ``--force``.
     """
     snapshot, holder_id = ui.ctx.snapshot, holder.id
     network = snapshot.networks.get(network_key.id)

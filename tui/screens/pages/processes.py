@@ -33,9 +33,9 @@ _MAX_FILES = 5000
 
 
 class ContainerProcessesPage(InspectPage):
-    """Page that shows the selected container's processes and changed files.
+    """Page that shows a container's processes and changed files.
 
-    The container's key is the last item of the breadcrumb path, ``location.scope``.
+    ``location.scope[-1]`` is the key of that container.
     """
 
     TITLE = "inside"
