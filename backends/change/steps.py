@@ -150,13 +150,13 @@ class SpecChange:
 
     @property
     def path(self) -> str:
-        """API path for inspecting the object."""
+        """The API path for inspecting the updated object, such as ``/nodes/ID``."""
         return f"{self.base_path}{query(insertDefaults='false') if self.kind == 'service' else ''}"
 
     def result_of(self, write: ApiCall) -> Json:
-        """Returns the spec that the engine will store after the update request ``write``.
+        """Returns the spec that the engine will store after an update. ``write`` is the update's API request.
 
-        That is ``self.after``, unless the request is a rollback, which restores ``self.previous``.
+        The result is normally ``self.after``. For a rollback, it is ``self.previous``.
         """
         return self.previous if "rollback" in write.parsed.params else self.after
 
@@ -190,9 +190,9 @@ class Compiled:
     """
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
-        """Returns the old and new spec of the object that the API request ``write`` updates.
+        """Returns the old and new spec of the object that an API request updates.
 
-        Returns ``None`` if ``write`` is not an update.
+        Returns ``None`` if the request is not an update.
         """
         return next((target for target in self.targets if write.path.startswith(f"{target.base_path}/update")), None)
 
@@ -254,7 +254,10 @@ class Recorder:
 
     @property
     def engine(self) -> Lookup:
-        """The engine client, for lookups that should not be recorded because the docker CLI would not make them."""
+        """The underlying engine client. Requests sent through it are not added to ``self.steps``.
+
+        Use it for lookups that the docker CLI would not make.
+        """
         return self._lookup
 
     @property
@@ -264,14 +267,14 @@ class Recorder:
     async def get(
         self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Sends a GET request, records it, and returns the response's JSON object. Raises ``BackendError``."""
+        """Sends a GET request and adds it to ``self.steps``. Returns the JSON object. Raises ``BackendError``."""
         response = await self.fetch(path, headers, timeout)
         if not isinstance(response, dict):
             raise _unexpected_response(path, response)
         return response
 
     async def list(self, path: str) -> list[Any]:
-        """Sends a GET request, records it, and returns the response's JSON list. Raises ``BackendError``."""
+        """Sends a GET request and adds it to ``self.steps``. Returns the JSON list. Raises ``BackendError``."""
         response = await self.fetch(path)
         if not isinstance(response, list | None):
             raise _unexpected_response(path, response)
@@ -308,7 +311,10 @@ class Recorder:
         )
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
-        """Records an object's settings before and after a change, for the preview and for undo."""
+        """Records an object's old and new settings, so that the change can be previewed and undone.
+
+        Unlike ``update``, this method queues no API request.
+        """
         self._targets.append(SpecChange(kind, id, name, 0, before, after))
 
     async def peek(self, path: str) -> dict[str, Any]:
@@ -341,10 +347,10 @@ class Recorder:
         self._targets.append(target)
 
     async def validate_update(self, kind: str, id: str, after: Spec) -> str:
-        """Returns the engine's validation error for an update; empty if it is valid.
+        """Has the engine validate a new spec (``after``) without applying it. Returns the error, or ``""`` if valid.
 
-        Sends the update with version 0, which no object has. The engine then validates the update but never applies it.
-        Raises ``BackendError`` if the engine does not respond.
+        The update is sent with version 0, which no object has. The engine validates the spec before it checks the
+        version, so even a valid update is rejected. Raises ``BackendError`` if the engine does not respond.
         """
         path = f"/{kind}s/{segment(id)}/update{query(version='0')}"
         try:
@@ -376,7 +382,10 @@ def image_segments(name: str) -> str:
 
 
 def pulled_reference(params: Mapping[str, str]) -> str:
-    """Returns the image that ``POST /images/create`` pulls. Its ``tag`` parameter may hold a digest."""
+    """Returns the image reference that a ``POST /images/create`` request pulls, given the query parameters.
+
+    The ``tag`` parameter may hold a tag or a digest.
+    """
     repository, tag = params.get("fromImage", ""), params.get("tag", "")
     return f"{repository}{'@' if ':' in tag else ':'}{tag}" if tag else repository
 
@@ -391,7 +400,10 @@ def inspect_path(collection: str, name: str) -> str:
 
 
 def name_segment(kind: str, name: str) -> str:
-    """URL-quotes an object's name or ID. Raises ``BadCommand`` with the docker CLI's message if the name is empty."""
+    """URL-quotes an object's name or ID. Raises ``BadCommand`` with the docker CLI's message if the name is empty.
+
+    ``kind`` is the type of object to mention in that message, such as ``volume``.
+    """
     if not name.strip():
         raise refuse(f"invalid {kind} name or ID: value is empty", kind.upper(), f"enter a {kind} name")
     return segment(name)

@@ -217,5 +217,5 @@ COMPRESSED_STREAM = "A proxy in front of the engine compresses streaming respons
 
 
 def is_compressed(headers: Mapping[str, str]) -> bool:
-    """Returns whether a proxy compressed the response (compression is never requested)."""
+    """Returns whether a response is compressed. dnet-tui never asks for compression, but a proxy may add it."""
     return headers.get("content-encoding", "identity").lower() != "identity"

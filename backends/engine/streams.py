@@ -34,7 +34,7 @@ CHANNEL_BYTES = 16 * 1024 * 1024
 
 
 class Overflow(Exception):
-    """Raised when a ``Channel`` queue is full and was created with ``dropping=False``."""
+    """Raised by ``Channel.put`` if the queue is full and may not discard items (``dropping=False``)."""
 
 
 def _log_bytes(items: Iterable[object]) -> int:
@@ -44,8 +44,8 @@ def _log_bytes(items: Iterable[object]) -> int:
 class Channel(Generic[_T]):
     """Bounded queue between the task that reads a stream and the task that consumes it.
 
-    It holds ``capacity`` items, and at most ``CHANNEL_BYTES`` of log lines. If it is full and ``dropping`` is set, the
-    oldest items are discarded and counted. Without ``dropping``, ``put`` raises ``Overflow``.
+    The queue holds at most ``capacity`` items, and at most ``CHANNEL_BYTES`` of log lines. ``dropping`` decides what
+    happens beyond that. If true, the oldest items are discarded and counted. If false, ``put`` raises ``Overflow``.
     """
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
@@ -182,7 +182,7 @@ STATS_CAPACITY = 60
 class ReadThrottle:
     """Delays reads of Docker's event stream, so that events are handled in batches.
 
-    The delay shrinks when events pile up, because Docker drops events for slow clients.
+    Docker drops events if a client reads too slowly. To avoid that, the delay is shortened when events pile up.
     """
 
     def __init__(self) -> None:
@@ -272,7 +272,8 @@ class Reader(Generic[_T]):
 class Batches(Generic[_T, _B]):
     """Async iterator that yields a queue's items in batches, at least ``BATCH_INTERVAL`` seconds apart.
 
-    ``shape`` builds each batch from its items and the number lost to queue overflow.
+    Each batch is the result of ``shape(items, dropped)``. ``dropped`` is the number of items that were lost because the
+    queue was full.
     """
 
     def __init__(self, channel: Channel[_T], shape: Callable[[list[_T], int], _B]) -> None:

@@ -63,7 +63,7 @@ class Event(Value, frozen=True, kw_only=True):
 
     @property
     def at(self) -> float:
-        """The event's time by this machine's clock, for display and for computing ages."""
+        """The event's time, converted from the engine's clock to this machine's clock. Use it for display and ages."""
         return self.time - self.ahead
 
     @property

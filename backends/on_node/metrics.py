@@ -1,6 +1,7 @@
-"""The metrics collector: reads the kernel's counters for the node and its containers, and their sockets.
+"""The metrics collector, a script that runs on a node. It reports resource usage and sockets to dnet-tui.
 
-It needs no privileges and writes no files. Its messages are defined in ``backends/model/node_reports.py``.
+It covers both the node itself and each container. It needs no privileges and writes no files. Its messages are defined
+in ``backends/model/node_reports.py``.
 """
 
 import os
@@ -84,11 +85,11 @@ class WatchedContainer:
         self.files, self.process, self.here = {}, -1, False
 
     def path(self, what: str) -> str:
-        """Returns the path of a file in the container's cgroup."""
+        """Returns the path of a file in the container's cgroup. ``what`` is a key of ``FILES``, such as ``memory``."""
         return CGROUPS + FILES[what][VERSION - 1] % self.group
 
     def read(self, what: str) -> bytes:
-        """Returns the contents of a file in the container's cgroup. ``what`` is a short name, such as ``memory``."""
+        """Reads a file in the container's cgroup. ``what`` is a key of ``FILES``, such as ``memory``."""
         file = self.files.get(what)
         try:
             if file is None:
@@ -103,9 +104,10 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Reads and returns the container's total CPU time in nanoseconds.
+        """Reads the container's total CPU time in nanoseconds into ``self.cpu``, and returns it.
 
-        Returns 0 if the time is in whole milliseconds, which is too coarse to tell whether the container is idle.
+        Callers treat an unchanged result as a sign that the container was idle. A counter with only millisecond
+        precision could hide brief activity, so in that case the result is 0, which means "unknown".
         """
         usage = self.read("cpu")
         if not usage and self.group:
@@ -132,7 +134,7 @@ class WatchedContainer:
         return [pid for pid in pids if pid != "0"]  # 0: belongs to another node that shares this kernel
 
     def of_network(self, name: str) -> bytes:
-        """Returns the contents of a file in the container's /proc/PID/net; empty if it uses the host network."""
+        """Reads the container's file ``/proc/PID/net/NAME``. Returns ``b""`` for a container on the host network."""
         return b"" if self.process < 0 or self.network == self.node_network else content("net/" + name, self.process)
 
     def list_processes(self) -> "list[list[object]]":
@@ -162,8 +164,8 @@ class WatchedContainer:
     def read_counters(self, now: float) -> "list[float]":
         """Returns the container's CPU, memory and I/O counters, in the order of ``node_reports.ContainerCounters``.
 
-        The list is empty if the container has no process on this node. With Docker-in-Docker, a node also sees other
-        nodes' containers.
+        The list is empty if the container has no process on this node. That happens with Docker-in-Docker, where nodes
+        share a kernel and see the cgroups of each other's containers.
         """
         cpu = self.sample_cpu()
         if cpu and cpu == self.seen and now < self.complete:
@@ -218,8 +220,8 @@ class Table:
 class Sockets:
     """Tracks a container's sockets by reading files such as ``/proc/PID/net/tcp``.
 
-    Each read takes milliseconds, because the kernel walks all sockets of the machine. So a file is reread only if the
-    container's socket counters have changed, or if the last result has expired.
+    Each read takes milliseconds, because the kernel walks all sockets of the machine. So each file is cached until the
+    container's socket counters change, or until a time limit passes.
     """
 
     resolver = "0B00007F:" if sys.byteorder == "little" else "7F00000B:"  # Docker's DNS server, 127.0.0.11
@@ -299,7 +301,7 @@ class Sockets:
 
 
 class WatchedNode:
-    """Discovers the node's containers and reads the node-level counters."""
+    """Finds the containers on this node, and reads the CPU, memory and disk usage of the node as a whole."""
 
     def __init__(self) -> None:
         self.root = CGROUPS + ("/cpuacct" if VERSION == 1 else "")
@@ -354,7 +356,11 @@ class WatchedNode:
 
 
 class Pace:
-    """Schedules sampling at the requested interval, slowing down if needed to stay within a CPU budget."""
+    """Decides when the metrics collector takes its next measurement.
+
+    Measurements normally follow the interval given to ``set_interval``. They are spaced further apart if they would use
+    too much CPU. ``share`` is the limit, as a fraction of one core.
+    """
 
     def __init__(self, share: float, second: float = float("inf")) -> None:
         self.share, self.second = share, second  # maximum delay of the second round, in seconds
@@ -364,7 +370,7 @@ class Pace:
         self.last = (0.0, 0.0)  # (time, CPU time) at the last report
 
     def set_interval(self, seconds: float, restart: bool = False) -> None:
-        """Sets the seconds between measurements, such as of CPU usage; 0 stops measuring.
+        """Sets the interval between measurements, in seconds. An interval of 0 stops the measurements.
 
         If the interval changes or ``restart`` is set, the next measurement is due immediately.
         """
@@ -373,9 +379,9 @@ class Pace:
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
     def start(self, part: bool = False) -> float:
-        """Call this before collecting metrics, to track their CPU cost. Returns ``time.monotonic()``.
+        """Marks the start of a measurement, so that ``end`` can compute its CPU cost. Returns ``time.monotonic()``.
 
-        A pass over all containers may be split into batches. Set ``part`` for every batch after the first.
+        A measurement of all containers may be split into batches. Pass ``part=True`` for every batch after the first.
         """
         now, self.began = time.monotonic(), time.process_time()
         if not part:
@@ -383,9 +389,12 @@ class Pace:
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Prints ``fields`` as a JSON line, then schedules the next measurement within the CPU budget.
+        """Prints the result of a measurement as a JSON line, and schedules the next measurement.
 
-        Pass ``part=True`` if this measurement still has containers to read.
+        ``kind`` is the type of report, ``load`` or ``traffic``. ``fields`` is the report's content. Pass ``part=True``
+        if the measurement still has containers to read.
+
+        The more CPU time this measurement took, the later the next one may start.
         """
         now, cpu = time.monotonic(), time.process_time()
         at_once = self.first and part and now < self.round + 1
@@ -457,9 +466,10 @@ class Program:
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
-        """Reports changes in the containers' sockets to stdout.
+        """Prints a report of the sockets that the containers have opened and closed since the last report.
 
-        A call may cover only some of the containers, so that the CPU and memory reports are not delayed.
+        Reading sockets is slow, and would delay the CPU and memory reports. So a call stops after ``PART`` seconds of
+        CPU time, and the next call continues with the remaining containers.
         """
         gone = []  # type: list[str]
         if not self.turn:

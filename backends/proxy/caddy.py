@@ -51,9 +51,10 @@ def caddy_routes(
 def _label_sets(
     proxy: ReverseProxy, workloads: Sequence[Workload], prefix: re.Pattern[str]
 ) -> Iterator[tuple[Workload, dict[str, str], bool, list[RouteProblem]]]:
-    """Yields the Caddy labels of each service or container, as (owner, labels, are service labels, problems).
+    """Yields each set of Caddy labels in the cluster, as ``(owner, labels, on_service, problems)``.
 
-    A service's own labels and its container labels are yielded separately.
+    ``owner`` is the service or container that has the labels. A service can have two sets: its own labels
+    (``on_service`` is true) and its container labels (``on_service`` is false).
     """
     reader_nodes = (proxy.controller or proxy.workload).node_ids
     for owner in workloads:

@@ -44,10 +44,10 @@ class RouterRule:
         return f"!{parts[0]}" if self.name == "!" else f" {self.name} ".join(parts)
 
     def evaluate(self, matcher: Callable[[RouterRule], bool | None]) -> bool | None:
-        """Evaluates the rule, calling ``matcher`` for each condition such as ``Host(...)``.
+        """Evaluates the rule. The callback ``matcher`` evaluates each single condition, such as ``Host(...)``.
 
-        ``matcher`` returns ``None`` for "unknown". If the overall result depends on such a condition, it is ``None``
-        too.
+        The callback may return ``None`` for "unknown". This method returns ``None`` if the outcome depends on an
+        unknown condition.
         """
         if not self.operands:
             return matcher(self)
@@ -118,12 +118,15 @@ def combined(operator: str, operands: list[RouterRule]) -> RouterRule:
 
 
 def parse_rule(text: str, syntax: str) -> RouterRule:
-    """Parses a router's rule in the ``syntax`` ``v2`` or ``v3``. Raises ``ValueError`` with the reason."""
+    """Parses the rule of a Traefik router. Raises ``ValueError`` with the reason if the rule is invalid.
+
+    ``syntax`` is the Traefik version that the rule is written for: ``v2`` or ``v3``.
+    """
     return _converted(_converted(_parse(text), _from_v2 if syntax == "v2" else _checked_v3), _checked_pattern)
 
 
 def is_catch_all(text: str) -> bool:
-    """Returns whether a Traefik rule is a catch-all: limited neither to an exact host name nor to certain paths.
+    """Returns whether a Traefik rule is a catch-all, which matches without an exact host name or a particular path.
 
     Common syntax mistakes in the rule are corrected first.
     """
@@ -138,9 +141,9 @@ def is_catch_all(text: str) -> bool:
 
 
 def contradiction(rule: RouterRule) -> tuple[RouterRule, ...]:
-    """Returns two conflicting matchers if a Traefik rule can never match, such as two ``Host`` joined by ``&&``.
+    """Finds two matchers that contradict each other, so that a Traefik rule can never match.
 
-    Returns an empty tuple otherwise.
+    An example is ``Host(a) && Host(b)``. Returns the two matchers, or ``()`` if the rule may match some request.
     """
     pairs = [
         next((pair for pair in combinations(matchers, 2) if _exclude(*pair)), ()) for matchers in rule.alternatives()

@@ -23,9 +23,10 @@ def recording_path(state_folder: Path, snapshot: Snapshot) -> Path:
 
 
 def link_managers(path: Path, snapshot: Snapshot) -> None:
-    """Creates a symlink to the recording at ``path`` for each manager, named after the manager's node ID.
+    """Creates one symlink per manager to the cluster's recording at ``path``. Each is named after a node ID.
 
-    A manager that has lost quorum does not report the swarm's ID, so the recording must be found by node ID instead.
+    The recording itself is named after the swarm's ID. A manager that has lost quorum does not report that ID, so
+    dnet-tui then finds the recording through the manager's symlink.
     """
     for node in snapshot.nodes.values():
         if node.manager is not None:

@@ -115,14 +115,20 @@ class Rollout:
         return max(0, self.desired - self.done)
 
     def eta(self, now: float) -> float | None:
-        """Estimates the remaining seconds from the rate so far; returns ``None`` if no estimate is possible."""
+        """Estimates the seconds until the rolling update finishes, from how fast replicas have been updated so far.
+
+        Returns ``None`` if no estimate is possible.
+        """
         if self.started is None or self.phase is not Phase.UPDATING or not 0 < self.done < self.desired:
             return None
         return max(1.0, (now - self.started) * self.remaining / self.done)
 
 
 def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
-    """Returns the service's update or rollback config, or swarmkit's defaults if the spec has none."""
+    """Returns a service's ``UpdateConfig``, or its ``RollbackConfig`` if ``rollback`` is true.
+
+    Returns swarmkit's defaults if the service does not set that config.
+    """
     return (service.rollback_config if rollback else service.update_config) or RolloutConfig()
 
 
@@ -167,7 +173,7 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
 def _evaluate(service: Service, tasks: Sequence[Task], classifier: TaskClassifier, snapshot: Snapshot) -> Convergence:
     """Returns the progress of a service's rolling update.
 
-    It does not check that new tasks stay running, because one snapshot cannot show that.
+    A new task counts as soon as it is running, because a single snapshot cannot show whether the task will stay up.
     """
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < classifier.started)
     started = None if service.update is None else 0.0
@@ -203,7 +209,10 @@ def _phase(service: Service, convergence: Convergence) -> Phase:
 
 
 def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) -> tuple[SlotHealth, ...]:
-    """Returns the health of each replica, including replicas that are between tasks during an update."""
+    """Returns the health of each replica of a service.
+
+    During an update, a replica's old task may be shut down before its new task exists. Such replicas are included.
+    """
     slots = slots_of(tasks, snapshot.nodes, now)
     if len(slots) >= desired:
         return slots
@@ -250,9 +259,11 @@ def _replica(slot: SlotHealth, classifier: TaskClassifier, phase: Phase, config:
 
 
 def _first(tasks: Sequence[Task], classifier: TaskClassifier) -> float:
-    """Returns a cutoff time: tasks created up to then do not count as failures of this rolling update.
+    """Returns a cutoff time for one replica's failed tasks. Only tasks created later count as failures of this update.
 
-    After a manual rollback from image v2 to v1, this hides failures from older attempts to deploy v2.
+    The cutoff matters after a manual rollback, say from image v2 to v1. All v2 tasks then seem to belong to the update,
+    even those of older attempts to deploy v2. So the cutoff is the creation time of the last v1 task before the
+    rollback. In all other cases it is 0.
     """
     if not (classifier.manual and classifier.images_differ):
         return 0.0

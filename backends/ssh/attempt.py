@@ -38,7 +38,8 @@ _FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 class Attempt:
     """One attempt to open an SSH connection and log in.
 
-    The semaphore ``gate`` limits concurrent attempts, and is released while waiting for user input.
+    The semaphore ``gate`` limits the number of concurrent attempts. An attempt releases the semaphore while it waits
+    for user input.
     """
 
     def __init__(
@@ -53,7 +54,11 @@ class Attempt:
         on_prompt: Callable[[bool], None],
         quick: bool = False,
     ) -> None:
-        """``on_prompt`` gets ``True`` when the login starts waiting for user input, and ``False`` when it stops."""
+        """Prepares the attempt, without connecting yet.
+
+        ``on_prompt`` is called with ``True`` when the login starts waiting for user input, and with ``False`` when the
+        wait ends. ``quick`` selects a shorter TCP timeout, for a host that was reachable a moment ago.
+        """
         self._target, self._known_hosts, self._lookups = target, known_hosts, lookups
         self._gate, self._on_prompt, self._quick = gate, on_prompt, quick
         self._holding = False

@@ -1,7 +1,6 @@
 """Diagnoses why a node's Docker engine cannot be reached over SSH, and tells the user how to fix it.
 
-The result (``SshObstacle``) contains no host name, so that nodes with the same problem can be listed together. The
-hints of error messages use the same instructions.
+A diagnosis (``SshObstacle``) contains no host name, so that nodes with the same problem can be listed together.
 """
 
 from __future__ import annotations
@@ -72,7 +71,10 @@ class EngineRefused(PermissionRefused):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Environment:
-    """The circumstances of dnet-tui's start that affect access to the user's SSH keys: SSH, tmux, sudo, a container."""
+    """How dnet-tui was started: over SSH, in tmux, with sudo or in a container.
+
+    Each of these can keep dnet-tui from using the user's SSH keys.
+    """
 
     over_ssh: bool = False
     tmux: bool = False
@@ -99,7 +101,10 @@ class Environment:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class LoginPrompt:
-    """A prompt that an SSH login is waiting on, plus the keys tried so far and the server's authentication methods."""
+    """A prompt, such as for a password, at which an SSH login is waiting for the user.
+
+    ``record`` holds the keys tried so far. ``offered`` holds the authentication methods that the server allows.
+    """
 
     kind: QuestionKind
     target: SshTarget
@@ -110,17 +115,22 @@ class LoginPrompt:
 def without_keys(
     target: SshTarget, record: LoginRecord, environment: Environment, offered: Collection[str] = ()
 ) -> SshObstacle | None:
-    """Returns the "no SSH key or agent" problem with its fix if ``record`` shows no SSH keys at all, else ``None``."""
+    """Returns the problem "no SSH key or agent", with its fix, if a login found no SSH key to try.
+
+    Returns ``None`` if the login found a key, even one that is locked with a passphrase.
+    """
     if record.tried or record.locked:
         return None
     return SshObstacle(SshStep.KEY, "no SSH key or agent", _key_fix(target, record, environment, offered))
 
 
 def at_prompt(prompt: LoginPrompt, keyless: SshObstacle | None, environment: Environment) -> SshObstacle | None:
-    """Returns the problem to report while an SSH login waits for the user at ``prompt``.
+    """Returns the problem to report while an SSH login waits for the user to answer a prompt.
 
-    Returns ``None`` for a passphrase prompt. ``keyless`` is the "no SSH key or agent" problem, if the user has no keys;
-    it is reported in preference to an unknown host key.
+    Returns ``None`` for a passphrase prompt.
+
+    If the user has no SSH keys, pass the result of ``without_keys`` as ``keyless``. A prompt about an unknown host key
+    is then reported as "no SSH key or agent".
     """
     if prompt.kind is QuestionKind.PASSPHRASE:
         return None
@@ -166,10 +176,12 @@ def of_socket(user: str, sudo_error: str) -> SshObstacle:
 
 
 def of_error(error: BackendError, keyless: SshObstacle | None, *, logged_in: bool) -> SshObstacle:
-    """Returns the cause and fix to report after an attempt to reach a node's engine over SSH failed with ``error``.
+    """Returns the cause and fix to report when a node's engine could not be reached over SSH.
 
-    ``keyless`` is the "no SSH key or agent" problem, if the user has no keys; it is reported in preference to an
-    unknown host key.
+    ``logged_in`` is true if the error happened after a successful SSH login.
+
+    If the user has no SSH keys, pass the result of ``without_keys`` as ``keyless``. An unknown host key is then
+    reported as "no SSH key or agent".
     """
     if isinstance(error, (LoginRefused, EngineRefused)):
         return error.obstacle

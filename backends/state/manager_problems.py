@@ -20,8 +20,9 @@ def plain_error(error: str) -> str:
 
 
 def why_no_manager(info: EngineInfo) -> str:
-    """Returns a message that explains why an engine cannot list the swarm's services, e.g. because it is a worker or is
-    locked.
+    """Returns a message that explains why an engine cannot list the swarm's services.
+
+    For example, the engine may be a worker or a locked manager.
     """
     membership = info.swarm
     match membership.state:

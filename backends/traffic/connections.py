@@ -30,7 +30,10 @@ _TIME_WAIT = 6
 
 
 class ConnectionTable:
-    """Connections seen in the last few minutes. If ``names`` is given, external addresses are shown as host names."""
+    """The network connections that the cluster's nodes and containers have had in the last few minutes.
+
+    If a reverse DNS cache (``names``) is given, external addresses are shown as host names.
+    """
 
     def __init__(self, names: ReverseDnsCache | None = None) -> None:
         self.names = names
@@ -51,10 +54,10 @@ class ConnectionTable:
         self._cache: tuple[Memo[Traffic], Memo[Traffic]] = (Memo(), Memo())
 
     def start_node(self, node_id: str, hello: Hello) -> None:
-        """Handles the first message from the monitoring program on a node.
+        """Handles the first message from the metrics collector on a node.
 
-        Records the node's byte order, which is needed to parse addresses in ``/proc/net/tcp``. If the program cannot
-        read sockets there, also records the reason.
+        Records the node's byte order, which is needed to parse addresses in ``/proc/net/tcp``. If the collector cannot
+        read the node's sockets, the reason is recorded too.
         """
         self._orders[node_id] = hello.order
         self._problems.pop(node_id, None)
@@ -64,7 +67,7 @@ class ConnectionTable:
             self._problems[node_id] = "its /proc hides other users' processes (hidepid): connect as root"
 
     def add_report(self, node_id: str, report: TrafficReport, now: float) -> None:
-        """Updates the table from a node's report of opened and closed sockets.
+        """Updates the known connections from a node's report of opened and closed sockets.
 
         ``now`` is in seconds since the epoch.
         """
@@ -97,9 +100,10 @@ class ConnectionTable:
             self._purge(now)
 
     def lost(self, node_id: str, problem: str = "") -> None:
-        """Records that a node is no longer monitored. Its open connections are treated as possibly closed.
+        """Records that a node has stopped reporting its connections. Those still open are marked as possibly closed.
 
-        ``problem`` is the reason, without a final full stop. Leave it empty if the node has left the swarm.
+        ``problem`` says why the reports stopped, without a final full stop. Leave it empty if the node has left the
+        swarm.
         """
         for (table_node, _), table in self._tables.items():
             if table_node == node_id:
@@ -113,9 +117,10 @@ class ConnectionTable:
         self._revision += 1
 
     def resume(self, now: float) -> None:
-        """Resets each node's "monitored since" time if traffic monitoring was paused for over 60 seconds.
+        """Call this when the monitoring of connections resumes after a pause.
 
-        The kernel forgets closed connections after that long, so some may have been missed.
+        The kernel forgets a closed connection after 60 seconds, so connections may have been missed during a longer
+        pause. In that case, each node's period of uninterrupted monitoring starts again.
         """
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
@@ -179,7 +184,7 @@ class ConnectionTable:
     def _purge(self, now: float) -> None:
         """Forgets connections that closed more than ``RECENT`` seconds ago.
 
-        Also limits the closed connections to the newest ``MAX_CLOSED``.
+        If there are more than ``MAX_CLOSED`` closed connections, the oldest are forgotten too.
         """
         self._purged_at, oldest = now, now - RECENT
         closed = [life.closed for table in self._tables.values() for life in table.ends.values() if life.closed]
@@ -197,7 +202,11 @@ class ConnectionTable:
 def _update(
     table: ContainerSockets, sockets: SocketChanges, order: str, since: float, now: float, closed_at: float
 ) -> None:
-    """Updates a container's connection table with the sockets that it has opened and closed."""
+    """Applies a report of opened and closed sockets to one container's connection table.
+
+    ``order`` is the node's byte order. ``since`` is the start time to record for new connections. ``closed_at`` is the
+    end time to record for connections that have disappeared.
+    """
     if sockets.listens is not None:
         table.listens = {}
         for protocol, text in sockets.listens:
@@ -219,7 +228,10 @@ def _update(
 
 
 def _socket(text: str, order: str) -> tuple[str, int]:
-    """Parses ``0100007F:0050``, the kernel's notation for 127.0.0.1:80."""
+    """Parses an address and port from ``/proc/net/tcp``. For example, ``0100007F:0050`` is 127.0.0.1, port 80.
+
+    ``order`` is the node's byte order.
+    """
     address, _, port = text.partition(":")
     return _address(address, order), int(port, 16)
 

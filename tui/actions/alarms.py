@@ -1,4 +1,4 @@
-"""Alarm actions: go to an alarm's object, list alarms, mute and test them."""
+"""Actions for alarms: list, mute or test them, or go to the object that an alarm is about."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ALARMS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="alarm.go",
         title="go to alarm",
-        help="Goes to the affected object if exactly one alarm is displayed; otherwise opens the Alarms view.",
+        help="Goes to the affected object if exactly one alarm has just fired; otherwise opens the Alarms view.",
         keys=("exclamation_mark",),
         low_priority=True,
         run=CallHandler("alarm-go"),

@@ -42,7 +42,7 @@ def request_of(line: str, api_version: str = "") -> Request | tuple[FlagError, .
 
 
 def is_change(line: str) -> bool:
-    """Returns whether a line is a mutating docker command, even an invalid one."""
+    """Returns whether typed text is a docker command that changes something. The command need not be valid."""
     from backends.change.line import is_change
 
     return is_change(line)
@@ -107,7 +107,10 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
 
 
 def may_be_elsewhere(request: Request, error: FlagError | Diagnostic, snapshot: Snapshot) -> bool:
-    """Returns whether a "not found" error may be wrong, because the object could be on a node that is not connected."""
+    """Returns whether an object that a docker command could not find may still exist on another node.
+
+    That is possible if the object is local to a node, such as a container, and dnet-tui cannot reach every node.
+    """
     from backends.change.request import RequestSequence
     from backends.change.verbs import verb_of
 
@@ -208,7 +211,7 @@ def _resolve_name(snapshot: Snapshot, name: str) -> Key:
 
 
 def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
-    """Builds the docker commands that remove the objects ``keys``, which must all be of one kind.
+    """Builds the docker commands that remove the given objects, which must all be of one kind.
 
     Objects that live on a single node, such as containers, get one command per node. ``--force`` is added if any
     container is running.
@@ -220,9 +223,9 @@ def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, ...]:
-    """Builds docker commands for the objects ``keys``, one per node: ``docker -H ssh://worker-1 stop web``.
+    """Builds the docker commands that apply a subcommand to the given objects, with one command per node.
 
-    ``args`` is the subcommand, here ``stop``.
+    ``args`` is the subcommand. For example, ``stop`` gives ``docker -H ssh://worker-1 stop web``.
     """
     groups: dict[str, list[str]] = {}
     for key in keys:
@@ -241,7 +244,10 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 
 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
-    """Returns the tags to remove when the user deletes an image, preferring those that no container uses."""
+    """Returns the tags to remove when the user deletes an image.
+
+    Tags that containers use are left out. If that would leave nothing to remove, all tags are returned.
+    """
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
     from backends.change.network.users import seen_from
@@ -260,7 +266,7 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
 
 
 def name_in_line(snapshot: Snapshot, key: Key) -> str:
-    """Returns an object's name if that is unique within its kind, else its ID."""
+    """Returns how to refer to an object in a docker command: by name, or by ID if the name is ambiguous."""
     name = name_of(snapshot, key)
     return name if find(snapshot, name, (key.kind,)) == key else key.id
 

@@ -1,4 +1,7 @@
-"""Records a cluster's history for later replay while the UI is open, if the setting ``record.while_open`` is on."""
+"""While the UI is open, records the cluster's history so that it can be replayed later.
+
+The setting ``record.while_open`` turns this on.
+"""
 
 from __future__ import annotations
 

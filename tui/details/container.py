@@ -73,10 +73,10 @@ _PANE: Memo[Detail] = Memo()
 
 
 def container_pane(container: Container, ctx: RenderContext, cells: int) -> Detail:
-    """Returns the detail pane for the selected container: a cached version of ``container_detail``.
+    """Returns the detail pane for the selected container. This is a cached version of ``container_detail``.
 
-    The container list calls this function whenever any container changes. The result is cached for up to a second, or
-    until something that it shows changes.
+    The cache is needed because the container list calls this function whenever any container changes. A cached pane is
+    reused for up to a second, unless the data in the pane changes.
     """
     s, node_id = ctx.snapshot, container.node_id
     if ctx.traffic(True) is not None:

@@ -69,9 +69,10 @@ class Suggestions:
         return self.items[self.at] if 0 <= self.at < len(self.items) else None
 
     def moved(self, by: int) -> Suggestions:
-        """Returns a copy with the selection moved ``by`` suggestions down the list, wrapping around at the ends.
+        """Returns a copy in which another suggestion is selected. ``by=1`` moves down the list, and ``by=-1`` moves up.
 
-        If nothing is selected, moving down selects the first suggestion and moving up selects the last.
+        The selection wraps around. If nothing is selected, moving down selects the first suggestion and moving up
+        selects the last.
         """
         if self.at < 0:
             return replace(self, at=0 if by > 0 else len(self.items) - 1)
@@ -166,7 +167,7 @@ class Form:
 
     @property
     def values_before_fill(self) -> Values:
-        """The values that the user had entered before they were last overwritten, for example by a pasted command."""
+        """The field values that the user had entered before the last auto-fill, such as from a pasted command."""
         return cleaned(self._undo[-1]) if self._undo and self._undo[-1] != self._defaults else {}
 
     def fill(self, values: Mapping[str, Sequence[str]], *, undo: bool = True) -> None:
@@ -217,7 +218,10 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Handles ctrl-z: resets the focused field, or undoes the last auto-fill, such as from a pasted command."""
+        """Handles Ctrl+Z: resets the focused field, or undoes the last auto-fill, such as from a pasted command.
+
+        If both are possible, an edit form resets the field, and a create form undoes the auto-fill.
+        """
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
         if field is not None and self.values.get(field.name, ()) != tuple(old) and (self.spec.edits or not self._undo):
@@ -255,7 +259,10 @@ class Form:
         return (self.refused, *findings) if self.refused is not None else findings
 
     def refuse(self, message: str, flag: str, suggestion: str = "") -> None:
-        """Shows an error from the Docker engine at the form field for ``flag``, and focuses that field."""
+        """Shows an error from the Docker engine next to the form field that caused it, and focuses that field.
+
+        ``flag`` is the docker flag that the error is about.
+        """
         name = field_name(flag, all_fields(self.spec))
         self.refused = Diagnostic(message, name, Severity.ERROR, suggestion)
         if name:
@@ -344,7 +351,7 @@ class Form:
         return False
 
     def switch_page(self, by: int) -> None:
-        """Moves ``by`` pages forward or back."""
+        """Switches to another page of the form. ``by=1`` is the next page, and ``by=-1`` is the previous page."""
         self._leave()
         self.only_changed = False
         self.page = (self.page + by) % len(self.groups)
@@ -533,7 +540,10 @@ class Form:
         return True
 
     def accept_created(self, candidate: Candidate, name: str) -> None:
-        """Puts the name of a network that the user has just created into the focused field."""
+        """Puts the name of a network that the user has just created into the focused field.
+
+        ``candidate`` is the "new overlay network" suggestion that the user chose.
+        """
         field = self.field
         if field is not None:
             self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))
@@ -547,14 +557,15 @@ class Form:
 
     @property
     def offer(self) -> FieldOffer | None:
-        """The replacement value that the focused field proposes, such as a free port, if any."""
+        """The value that Ctrl+O would put into the focused field, such as a free port, if any."""
         field = self.field
         return field.spec.offer(self.view) if field is not None else None
 
     def accept_offer(self) -> bool:
-        """Handles Ctrl+O: fills the focused field with its suggested value, such as a free port.
+        """Handles Ctrl+O, which helps the user fill in the focused field. Returns ``False`` if nothing happened.
 
-        If the field has no such value, opens its list of completions. Returns ``False`` if there is nothing to suggest.
+        If the field's list of suggestions is open, a suggestion is accepted. Otherwise, the field gets its proposed
+        value, such as a free port. If it has no proposed value, the list of suggestions opens.
         """
         if self.suggestions is not None:
             if self.suggestions.chosen is None:

@@ -23,9 +23,10 @@ class Area(NamedTuple):
 
 
 class Layout(Struct, frozen=True):
-    """Pane sizes in cells.
+    """The sizes of a page's panes, in cells.
 
-    ``detail_width`` is 0 unless the detail pane is beside the list; ``detail_height`` is 0 unless it is below.
+    ``detail_width`` is set if the detail pane is beside the list. ``detail_height`` is set if the detail pane is below
+    the list. An unused size is 0.
     """
 
     detail_width: int = 0
@@ -121,7 +122,10 @@ def _fit(wanted: int, room: int) -> int:
 
 
 def junctions(areas: Mapping[str, Area]) -> dict[int, str]:
-    """Maps screen rows to box-drawing characters (``┬``, ``┤``) where a horizontal rule meets the vertical divider."""
+    """Finds the screen rows in which a horizontal rule meets the vertical divider between panes.
+
+    Returns the character to draw in each such row: ``┬`` or ``┤``.
+    """
     return {areas[name].y: joint for name, joint in (("rule", "┬"), ("events-rule", "┤")) if name in areas}
 
 
@@ -130,9 +134,11 @@ def overview_areas(
 ) -> dict[str, Area]:
     """Lays out the panes of the Overview page: problems, swarm summary, past incidents and events.
 
-    ``findings``, ``summary`` and ``recap`` are the preferred heights of the problems, the summary and the past
-    incidents. The incidents load later than the rest. They take their rows from the events pane and from the end of the
-    summary, so that nothing above them moves when they appear.
+    Three parameters are preferred heights: ``findings`` for the problems, ``summary`` for the swarm summary, and
+    ``recap`` for the past incidents.
+
+    The incidents load last, and must not move the content above them. So their rows are taken from the events pane and
+    from the end of the summary.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}

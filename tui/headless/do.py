@@ -55,7 +55,7 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
     """
 
     async def without_journal(error: OSError) -> bool:
-        """Returns whether to run a docker command even though writing it to the log of changes failed."""
+        """Returns whether to run a docker command that could not be recorded in dnet-tui's change log."""
         if args.without_journal:
             plain.print_message(f"{error} This change is not recorded in the journal.")
             return True
@@ -148,8 +148,8 @@ def _prompts(plan: Plan, args: Arguments, production: bool) -> bool:
 async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: bool = False) -> bool:
     """Asks the user to confirm a docker command if it needs confirmation, and returns whether to proceed.
 
-    Before asking about a high-risk command, prints its full preview. With ``in_full``, the preview is printed before
-    any question. Raises ``UsageError`` if confirmation is needed and there is no terminal.
+    For a high-risk command, the full preview is printed before the question. With ``in_full``, lower-risk commands get
+    the full preview too. Raises ``UsageError`` if confirmation is needed and there is no terminal.
     """
     if _needs_name(plan, production):
         return await _confirm_by_name(plan, args)
@@ -189,7 +189,7 @@ def _note_plan(plan: Plan) -> None:
 
 
 def _note_cancelled(batch: Batch) -> None:
-    """Logs that the user cancelled ``batch``, in dnet-tui's log of changes. If that fails, prints the error."""
+    """Records in dnet-tui's change log that the user cancelled the commands. Prints an error if the write fails."""
     try:
         batch.record_unsent(ChangeStatus.CANCELLED)
     except OSError as error:

@@ -24,7 +24,7 @@ class Depth(StrEnum):
 
 
 class ColorMode(Struct, frozen=True):
-    """The terminal's colour depth and whether its background is dark, as detected or chosen by the user."""
+    """The terminal's colour depth, and whether its background is dark. Both are detected unless the user sets them."""
 
     depth: Depth = Depth.TRUE
     dark: bool = True
@@ -92,7 +92,10 @@ class Palette:
         self._styles: dict[str, Style] = {}
 
     def color(self, token: str) -> Color:
-        """Returns the colour for a name such as ``accent``; the terminal's default if the theme leaves it unset."""
+        """Returns the theme's colour for a name such as ``accent``.
+
+        Returns the terminal's default colour if the theme has no such colour at the terminal's colour depth.
+        """
         if token not in TOKENS:
             raise KeyError(token)
         rgb, index = THEMED[token][not self.choice.dark]
@@ -154,10 +157,10 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Returns the text colour for a PRODUCTION or STAGING badge.
+        """Returns the text colour for a PRODUCTION or STAGING badge, given its foreground and background names.
 
-        The ordinary text colours become white, or black on a 16-colour STAGING badge, whether the theme is dark or
-        light.
+        Ordinary text is white in both the dark and the light theme. The exception is a STAGING badge on a 16-colour
+        terminal, where the text is black.
         """
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)

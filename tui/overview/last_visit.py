@@ -24,8 +24,8 @@ class _StoredVisit(Value, frozen=True, kw_only=True):
 def visit_paths(state_folder: Path, snapshot: Snapshot) -> list[Path]:
     """Returns the paths of the files that store when the user last viewed this cluster.
 
-    There is one for the swarm's ID and one for the engine's ID, because a manager without quorum does not report the
-    swarm's ID.
+    One file is found by the swarm's ID, and the other by the engine's ID. The second file is needed because a manager
+    without quorum does not report the swarm's ID.
     """
     ids = () if snapshot.engine is None else (snapshot.engine.swarm.cluster_id, snapshot.engine.id)
     names = (hashlib.sha256(id.encode(errors="replace")).hexdigest()[:24] for id in ids if id)
@@ -50,10 +50,12 @@ def last_visit(path: Path, now: float) -> float | None:
 
 
 def save_visit(path: Path, at: float, now: float) -> None:
-    """Stores ``at`` as the time at which the user last viewed the cluster.
+    """Stores when the user last viewed the cluster. ``at`` is the time to store.
 
-    The file is left unchanged if another dnet-tui process has stored a later time, or if a newer release wrote it.
-    Write errors are ignored: the next session then just lists the incidents of a longer period.
+    The file is left unchanged if it already holds a later time, or if its format is from a newer dnet-tui.
+
+    Write errors are harmless and are ignored. The next session then just shows more incidents as new since the last
+    visit.
     """
     visit = _read(path)
     if visit is None or (visit.version <= _VERSION and not at <= visit.at <= now):

@@ -1,6 +1,6 @@
 """Inline prompts: a few rows above the footer for entering one value or answering one question.
 
-Unlike a dialog, a prompt leaves the table on screen and its cursor in place.
+The current table stays visible while a prompt is open, and the selected row does not change.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from tui.widgets.bar import Bar
 class Prompt(Dialog):
     """A dialog that is shown inline, in a few rows above the footer.
 
-    ``note()`` usually returns the equivalent docker command, which appears beside the title. If the prompt has no
-    buttons, ``press`` receives every key except ``esc``.
+    A subclass usually overrides ``note`` to show the equivalent docker command beside the title. In a prompt without
+    buttons, every key except Esc goes to the ``press`` method.
     """
 
     docked = False

@@ -30,7 +30,10 @@ _GRAPH = 10
 
 
 class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
-    """A metrics row for a Swarm task. Used on nodes whose containers dnet-tui cannot list."""
+    """A row of the ``:top`` table that shows a swarm task instead of its container.
+
+    Such rows are used if dnet-tui cannot list the containers on the task's node.
+    """
 
     task: Task
 
@@ -159,7 +162,7 @@ TOP = replace(
         node_column(10, lambda r: r.container.node_id),
         Column("past", "CPU TREND", _GRAPH, _cpu_history, drop_order=2, group=LOAD),
         *_LOAD[:2],
-        Column("share", "MEM LIMIT", _GRAPH, _memory_gauge, drop_order=1, group=LOAD),
+        Column("share", "MEM/LIMIT", _GRAPH, _memory_gauge, drop_order=1, group=LOAD),
         *_LOAD[2:],
     ),
     order=("cpu", "name"),

@@ -1,8 +1,11 @@
 """Copies text to the user's clipboard, even from inside tmux or GNU screen.
 
-It uses the OSC 52 escape sequence, which also works over SSH. tmux blocks that sequence unless ``set-clipboard`` is
-``on`` (the default is ``external``), so the text is also passed to the ``tmux`` command. GNU screen forwards the
-sequence only if it is wrapped in a device control string (DCS).
+Copying uses the OSC 52 escape sequence, which also works over SSH.
+
+tmux blocks that sequence unless ``set-clipboard`` is ``on`` (the default is ``external``). So dnet-tui also runs ``tmux
+load-buffer -w``, which makes tmux itself set the clipboard.
+
+GNU screen forwards the sequence only if it is wrapped in a device control string (DCS).
 """
 
 from __future__ import annotations
@@ -18,7 +21,10 @@ _TMUX_TIMEOUT = 3.0
 
 
 def wrapped(text: str, environ: Mapping[str, str]) -> str:
-    """Returns the OSC 52 copy sequence, wrapped for tmux or GNU screen; empty if not running inside either."""
+    """Returns the OSC 52 sequence that copies ``text`` to the clipboard, wrapped to pass through tmux or GNU screen.
+
+    Returns ``""`` if dnet-tui is not running inside tmux or screen.
+    """
     return passthrough(f"\x1b]52;c;{base64.b64encode(text.encode()).decode()}\a", environ)
 
 
@@ -37,14 +43,15 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Copies ``text`` to the tmux buffer, if in tmux, and returns a "copied ..." message for the user.
+    """Returns the "copied ..." message for the user. Inside tmux, first copies ``text`` to the tmux buffer.
 
-    The caller must still copy it to the terminal's clipboard (OSC 52).
+    ``what`` is how the message refers to the text, such as ``the name``. The caller must still send the text to the
+    terminal's clipboard (OSC 52).
     """
     name = what or "text"
     if environ.get("TMUX"):
         if await _tmux(text, "load-buffer", "-w", "-") is None:
-            return f"copied {name} if set-clipboard is on (tmux < 3.2)"
+            return f"copied {name}, unless tmux < 3.2 blocked it (needs set-clipboard on)"
         client = (await _tmux("", "display-message", "-p", "#{client_termname} #{client_termfeatures}") or "").split()
         if not any("clipboard" in features.split(",") for features in client[1:]):
             return f"copied {name} to the tmux buffer only; paste with tmux paste-buffer"
@@ -53,7 +60,7 @@ async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> s
         # On another machine or under sudo, only the terminal's name is available.
         term = "" if environ.get("STY") else environ.get("TERM", "")
     if term.startswith(("tmux", "screen")):
-        return f"copied {name} if outer tmux has set-clipboard on"
+        return f"copied {name}, unless an outer tmux blocked it (needs set-clipboard on)"
     return f"copied {what}".strip()
 
 

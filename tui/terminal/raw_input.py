@@ -1,4 +1,8 @@
-"""Splits terminal input into keys to pass on unchanged, pastes, and sequences that the app must interpret."""
+"""Splits terminal input while the user is typing in a shell pane.
+
+Keys go to the shell unchanged. Pastes and the terminal's own reports, such as mouse events, are separated out for
+dnet-tui to handle.
+"""
 
 from __future__ import annotations
 
@@ -58,9 +62,12 @@ class RawInput:
         self._last_input = now
 
     def next(self, prefix: str) -> tuple[InputKind, str] | None:
-        """Removes and returns the next run of keys, paste or escape sequence; ``None`` if none is complete yet.
+        """Removes and returns the next piece of input: some keys, one paste or one escape sequence.
 
-        ``prefix`` is the control character that leaves a shell's pane. Outside pastes, it is always returned by itself.
+        Returns ``None`` if no complete piece has arrived yet.
+
+        ``prefix`` is the control key that the user presses to leave a shell pane. That key is returned as a separate
+        piece, unless it is part of a paste.
         """
         if self._paste is not None:
             text, end, self._unread = self._unread.partition(PASTE_END)

@@ -68,16 +68,17 @@ def switch(old: str, new: str) -> str:
 def blank_style(style: str) -> str:
     """Reduces an ANSI style to the part that is visible on a space character.
 
-    Usually that is only the background colour. A style with reverse video, underline or a similar line is returned
-    whole.
+    Usually that is only the background colour. Attributes such as underline and reverse video also show on a space, so
+    a style that has one is returned unchanged.
     """
     attributes, _, back = parts(style)
     return back if attributes <= {"1", "2", "3"} else style
 
 
 def with_foreground_of(pen: str, background: str) -> str:
-    """Returns the ANSI style for drawing spaces on ``background`` without changing the text colour of ``pen``.
+    """Returns an ANSI style that combines ``background`` with the text colour of the current style, ``pen``.
 
-    The next word probably needs that colour again, so this saves an escape sequence.
+    The result is used to draw spaces, on which the text colour is invisible. The next word probably has the same colour
+    as the last, so keeping the colour saves an escape sequence.
     """
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -112,9 +112,9 @@ class FrameDriver(HandoverDriver):
             paint_row(self._app.screen, 0)
 
     def reveal(self, over_first_paint: bool) -> None:
-        """Starts drawing the app on the terminal. Until this call, its frames are discarded.
+        """Starts drawing the app on the terminal. Until this call, everything that the app draws is discarded.
 
-        Set ``over_first_paint`` to draw over the loading screen without erasing it first.
+        Pass ``over_first_paint=True`` to draw over the loading screen without erasing the screen first.
         """
         self.held, self._revealing = False, over_first_paint
 

@@ -1,8 +1,7 @@
-"""Splits typed or pasted text into commands and words like a shell, recording each word's position.
+"""Splits typed or pasted text into commands and words, as a shell would. Each word records its position in the text.
 
-Nothing is ever executed. Only a few expansions are supported, such as ``$PWD``, ``$HOME``, ``$(whoami)`` and ``$(id
--u)``. Other expansions, redirections and non-docker commands are errors, because they would not do what they do in a
-shell.
+No shell is involved, and nothing is executed. A few expansions are imitated, such as ``$PWD`` and ``$(whoami)``. Other
+expansions, redirections and non-docker commands need a real shell, so they are errors.
 
 Copy-and-paste artifacts are tolerated: prompts, output below a command, comments in backticks, typographic quotes and
 non-breaking spaces.
@@ -92,7 +91,10 @@ class Word:
     """The token as typed, including quotes."""
 
     def tail(self, value: str) -> Word:
-        """Returns the end of this word as a ``Word`` with its own position, such as ``web`` in ``--name=web``."""
+        """Returns ``value``, a suffix of this word, as a ``Word`` with its own position in the command line.
+
+        For example, ``value`` is ``web`` for the word ``--name=web``.
+        """
         for quotes in (0, 1):
             end = len(self.raw) - quotes
             if value and self.raw[:end].endswith(value):
@@ -100,9 +102,9 @@ class Word:
         return Word(value, self.start, self.end, self.raw)
 
     def within(self, part: str) -> tuple[int, int]:
-        """Returns where the substring ``part`` of this word starts and ends, as offsets into the command line.
+        """Returns the (start, end) offsets in the command line of ``part``, which is a substring of this word.
 
-        If ``part`` does not occur exactly once in the word, returns the offsets of the whole word.
+        Returns the offsets of the whole word unless the substring occurs exactly once.
         """
         if part and part != self.text and self.raw.count(part) == 1:
             at = self.start + self.raw.index(part)
@@ -260,8 +262,8 @@ class _Splitter:
     def _special_space(self) -> None:
         """Consumes a run of special Unicode spaces, such as non-breaking spaces.
 
-        They end the current word, like a normal space. Inside the value of ``NAME=VALUE``, they are kept as part of the
-        value.
+        Inside the value of ``NAME=VALUE``, the spaces become part of the value. Anywhere else, they end the current
+        word.
         """
         run = _SPECIAL.match(self._text, self._at)
         assert run is not None
@@ -343,8 +345,10 @@ class _Splitter:
     def _expansion(self) -> tuple[str, int] | None:
         """Expands the shell expression at the current position, such as ``$PWD`` or ``$(pwd)``.
 
-        Returns (value, end offset), or ``None`` if there is no such expression. The value is not split into words. Only
-        a few variables and commands are supported; others raise ``BadCommand``.
+        Returns the expression's value and the offset at which the expression ends. Returns ``None`` if no expression
+        starts here. Raises ``BadCommand`` for an unsupported variable or command.
+
+        Unlike a shell, dnet-tui does not split the value at spaces.
         """
         if comment := _COMMENT.match(self._text, self._at):
             return "", comment.end()

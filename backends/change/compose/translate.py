@@ -1,9 +1,9 @@
 """Translates a Compose project into a file that ``docker stack deploy`` accepts.
 
-Each key is either copied, converted to its Swarm equivalent, or reported as having no effect. A key that ``docker stack
-deploy`` already accepts behaves as it does with that command, even if that means it is ignored. There are two
-exceptions, and the user gets a note about both: ``restart: "no"``, and an ``env_file`` whose values contain quotes,
-variables or comments.
+Each Compose setting is copied, converted to its Swarm equivalent, or reported as having no effect.
+
+If ``docker stack deploy`` accepts a setting, dnet-tui treats the setting as that command does. Two settings follow
+Compose instead, and the user is told so: ``restart: "no"``, and an ``env_file`` with quotes, variables or comments.
 """
 
 from __future__ import annotations
@@ -85,9 +85,9 @@ def translate(project: LoadedProject, env: CommandEnvironment) -> StackFile:
 
 
 def _note_env_files(service: ModelSection, env: CommandEnvironment) -> None:
-    """Adds a note if a service's ``env_file`` has values with quotes, variables or comments.
+    """Adds a note for the user if a service's ``env_file`` contains quotes, variables or comments.
 
-    dnet-tui interprets these as Compose does, whereas ``docker stack deploy`` would take each value literally.
+    dnet-tui parses such a file as Compose does. ``docker stack deploy`` would take each value literally.
     """
     for source, _, node in service.project.locate.places(*service.path, "env_file"):
         for name in filter(None, map(text_of, entries(node))):
@@ -104,10 +104,10 @@ def without_dots(key: str) -> str:
 
 
 def _service_key(section: ModelSection, service: Spec, taken: Container[str]) -> str:
-    """Returns the name for a service in the ``docker stack deploy`` file: its Compose name, with dots replaced by
-    dashes.
+    """Returns a name that Swarm accepts for a Compose service, by replacing dots with dashes.
 
-    If that changes the name, the old name is added as a network alias, so that it still resolves.
+    A renamed service gets its old name as a network alias, so that the old name still resolves. ``taken`` holds the
+    service names that are already in use.
     """
     key = without_dots(section.key)
     if key in taken:
@@ -122,10 +122,10 @@ def _service_key(section: ModelSection, service: Spec, taken: Container[str]) ->
 
 
 def _take_job(service: Spec, file_format: StackFormat) -> Spec:
-    """If the docker CLI is too old to support Swarm jobs, rewrites a job as an ordinary service.
+    """Rewrites a Swarm job as an ordinary service, if the docker CLI is too old to support jobs.
 
-    Returns the ``Mode`` that must later be set in the service spec to make it a job again; empty if nothing was
-    rewritten.
+    Returns the job's ``Mode``, which the caller must put into the service spec that the CLI produces. Returns ``{}`` if
+    nothing was rewritten.
     """
     deploy = service["deploy"]
     if deploy.get("mode") not in ("replicated-job", "global-job") or not file_format.require(JOBS):
@@ -163,10 +163,10 @@ def _escaped(value: Any) -> Any:
 
 
 def _identity(section: ModelSection) -> Spec:
-    """Returns the ``name`` and ``external`` keys for a network, volume, secret or config, and removes them from
-    ``section``.
+    """Pops ``name`` and ``external`` from the Compose definition of a network, volume, secret or config.
 
-    The name defaults to ``<project>_<key>``, or to the key alone for an external object.
+    Returns the two settings as a dict. The default name has the project's name as a prefix, as in ``shop_data`` for the
+    volume ``data``. An external object gets no prefix.
     """
     if section.pop("external"):
         return {"name": section.pop("name", section.key), "external": True}
@@ -214,9 +214,9 @@ def _network(section: ModelSection, joined: bool) -> Spec:
 
 
 def _data_object(section: ModelSection) -> Spec:
-    """Returns the definition of a secret or config for the ``docker stack deploy`` file.
+    """Converts the Compose definition of a secret or config to one that ``docker stack deploy`` accepts.
 
-    The content is passed separately, so ``file`` is set to ``/dev/null``.
+    ``file`` is set to ``/dev/null``, because dnet-tui reads the content itself and keeps it in ``StackFile``.
     """
     definition = _identity(section)
     if "external" in definition:

@@ -91,8 +91,10 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
 
 
 def _located(project: LoadedProject, message: str, key: str = "") -> FlagError:
-    """Converts an error message from the docker CLI or the engine to an error that points at the relevant line of the
-    user's Compose files.
+    """Converts an error message about a deploy to a ``FlagError`` that points at a line in the Compose files.
+
+    The line is found from the service or other object that the message names. ``key`` narrows the position to one
+    setting of that object, such as ``ports``.
     """
     error = locate_cli_error(message, ())
     words = [word.strip('":,') for word in re.sub(r".*(secret|config) not found:", r"\1", error.message).split()]

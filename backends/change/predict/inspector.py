@@ -52,7 +52,7 @@ class Inspector:
         self._timed_out: set[str] = set()
 
     async def read_other_tasks(self) -> None:
-        """Adds to ``self.snapshot`` the tasks that the planned docker command could affect indirectly.
+        """Adds to ``self.snapshot`` the tasks that the user's docker command could affect indirectly.
 
         For example, removing one service frees memory, so a pending task of another service may start.
         """
@@ -87,10 +87,10 @@ class Inspector:
         return self._responses[key]
 
     async def read_services(self, ids: Collection[str]) -> None:
-        """Prefetches the services with the given ``ids``, and their tasks, into the cache.
+        """Fetches the services with the given IDs, and their tasks, into the cache.
 
-        This takes two API requests in total. Later calls to ``self.service`` and ``self.tasks`` for these IDs then need
-        none.
+        This takes two API requests in total, however many services there are. ``self.service`` and ``self.tasks`` then
+        use the cached data.
         """
         services = {str(each.get("ID")): each for each in await self.objects("/services")}
         tasks: dict[Any, list[Spec]] = {}
@@ -130,8 +130,9 @@ class Inspector:
         return [as_object(member) for member in response] if isinstance(response, list) else []
 
     async def image_volumes(self, reference: str) -> tuple[str, ...] | None:
-        """Returns the paths of an image's ``VOLUME`` instructions, or ``None`` if the connected node does not have the
-        image.
+        """Returns the paths of an image's ``VOLUME`` instructions.
+
+        Returns ``None`` if the image is not present on ``self.engine``.
         """
         try:
             image = await self.read(f"/images/{image_segments(reference)}/json")

@@ -1,7 +1,7 @@
 """Runs a shell or command in a temporary copy of a swarm service, much like ``docker compose run``.
 
-This module plans, starts and removes the copy. Its ``docker service create`` command is built by
-``service/one_off.py``, and is sent and logged like any other change.
+This module plans, starts and removes the copy. ``service/one_off.py`` builds the ``docker service create`` command for
+the copy. That command is sent and logged like any other change to the swarm.
 """
 
 from __future__ import annotations
@@ -46,10 +46,10 @@ _NO_SLEEP = '"sleep": executable file not found'
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CopyPlan(Plan):
-    """The preview that the user confirms before dnet-tui creates a temporary copy of a service to run a command in.
+    """The preview that the user confirms before running a command in a temporary copy of a service.
 
-    Creating the copy is harmless, but the command can modify the original service's data. So the confirmation is
-    stricter if the copy shares a writable mount with the original.
+    The confirmation is stricter if the copy shares a writable mount with the original service, because the command
+    could then modify the original's data.
     """
 
     original: Service
@@ -80,11 +80,12 @@ class OneOff:
         self._output: ExecSession | None = None
 
     async def start(self, request: ExecRequest, on_progress: ProgressCallback) -> None:
-        """Creates the temporary service and waits for its task to start. Raises ``BackendError``.
+        """Creates the temporary copy of the service, and waits for its task to start. Raises ``BackendError``.
 
-        Normally the container runs ``sleep``, and ``open`` later executes the user's command in it. If the image has no
-        ``sleep`` command, the user's command (``request``) is started right away as the container's main process. After
-        an error or a cancellation, the service is removed.
+        Normally the container only runs ``sleep``, and ``open`` starts the user's command later. If the image has no
+        ``sleep`` command, the command in ``request`` starts right away as the container's main process.
+
+        The copy is removed after an error or a cancellation.
         """
         try:
             task = await self._launch(self.prepared, on_progress)
@@ -211,9 +212,7 @@ class OneOff:
         self._record(entry.ended(ChangeStatus.DONE, f"{name} removed"))
 
     async def clean_up(self) -> None:
-        """Removes the temporary service like ``remove``, but with a longer timeout, and even if the caller is
-        cancelled.
-        """
+        """Removes the temporary service, even if the caller is cancelled. Waits longer than ``remove`` does."""
         await _uninterrupted(self.remove(CLEAN_UP_TIMEOUT))
 
     def _record(self, entry: JournalEntry) -> None:
@@ -224,8 +223,9 @@ class OneOff:
 class _MainProcess:
     """Makes a command that runs as a container's main process look like a ``docker exec`` session.
 
-    It is used for a temporary copy of a service whose image has no ``sleep`` command. The command gets no stdin, and
-    its output is read from the container's log.
+    To exec a command in a new container, dnet-tui normally keeps the container alive with ``sleep``. This class is the
+    fallback for images that have no ``sleep`` command. The user's command gets no stdin, and its output is read from
+    the container's log.
     """
 
     def __init__(self, copy: OneOff, request: ExecRequest, output: AsyncGenerator[tuple[str, bytes], None]) -> None:
@@ -242,7 +242,7 @@ class _MainProcess:
         return (await self.read_stream())[1]
 
     async def write(self, data: bytes) -> None:
-        """Discards keyboard input, since the command has no stdin. Ctrl-C stops the command by removing its service."""
+        """Discards keyboard input, since the command has no stdin. Ctrl-C removes the service that runs the command."""
         if b"\x03" in data:
             await self._copy.remove(CLEAN_UP_TIMEOUT)
 
@@ -261,9 +261,9 @@ class _MainProcess:
 
 
 async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, node_id: str = "") -> OneOff:
-    """Plans a temporary copy of a service, in which the shell or command ``request`` will run. Creates nothing yet.
+    """Plans a temporary copy of a service, without creating anything yet. Raises ``BackendError``.
 
-    Raises ``BackendError``.
+    ``request`` is the shell or command that the user wants to run in the copy.
     """
     changer.require_writable()
     known = changer.cluster.snapshot.services.get(service_id)
@@ -303,7 +303,10 @@ async def _prepare(changer: Changer, request: ServiceCreate) -> Prepared:
 
 
 def _journaled_as(prepared: Prepared, plan: Plan) -> Prepared:
-    """Returns a copy of the command ``prepared`` whose log entry has the summary lines and warnings of ``plan``."""
+    """Returns a copy of ``prepared`` in which the entry for dnet-tui's change log describes ``plan``.
+
+    The entry gets the plan's summary lines and warnings, with secrets redacted.
+    """
     lines, warnings = (tuple(map(redacted_text, texts)) for texts in (plan.lines, plan.all_warnings))
     return replace(prepared, entry=replace(prepared.entry, told=lines, warnings=warnings))
 

@@ -1,7 +1,7 @@
 """Chooses the node on which to run a temporary copy of a service.
 
-The choice is not left to Swarm's scheduler, for two reasons. The content of local volumes differs from node to node.
-And dnet-tui must connect to the node before it starts the copy.
+Swarm's scheduler could pick a node whose local volumes do not hold the service's data, so dnet-tui chooses. dnet-tui
+also needs to know the node in advance, because it connects to the node before starting the copy.
 """
 
 from __future__ import annotations
@@ -27,8 +27,9 @@ _LOOKUP_TIMEOUT = 4.0
 async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wanted: str = "") -> tuple[Node, bool]:
     """Chooses the node on which to run a temporary copy of ``service``.
 
-    Returns the node, and whether it is known to have the service's local volumes and bind mounts. ``wanted`` is the ID
-    of the node that the user chose, if any. Raises ``BackendError`` if no node can run the copy.
+    Returns (node, flag). The flag is true if the node is known to have the service's local volumes and bind mounts.
+
+    If the user chose a node, pass its ID as ``wanted``. Raises ``BackendError`` if no node can run the copy.
     """
     resources = replace(service.resources, reserve_cpu=0, reserve_memory=0)
     where = placement(replace(service, mode=Mode.REPLICATED, ports=(), max_per_node=0, resources=resources), snapshot)
@@ -54,7 +55,10 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
     starts_links = cluster.nodes is not None and cluster.nodes.swarm_link.automatic
 
     async def local_data(node: Node) -> tuple[int, bool]:
-        """Returns how many of the service's volumes exist on ``node``, and whether the node has the service's image."""
+        """Returns how many of the service's volumes exist on ``node``, and whether the node has the service's image.
+
+        Returns ``(0, False)`` if the node cannot be queried.
+        """
         if not (starts_links and distance(node.id) > 1):  # a lookup does not justify starting the relay service
             with contextlib.suppress(BackendError, TimeoutError):
                 async with asyncio.timeout(_LOOKUP_TIMEOUT):

@@ -50,13 +50,13 @@ def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
 
 
 def updated_spec(before: Spec, options: OptionSet, env: CommandEnvironment) -> Build:
-    """Applies ``docker service update`` flags to a copy of the service spec ``before``. The new spec is in the result's
-    ``spec`` attribute.
+    """Applies ``docker service update`` flags to a copy of a service spec.
 
-    Settings that no flag changes are kept as they are, including unknown fields and the order of lists.
+    ``before`` is the current spec. The new spec is in the result's ``spec`` attribute. Settings that no flag changes
+    are kept as they are, including unknown fields and the order of lists.
 
-    The engine is not queried. The caller must still apply the flags that need a lookup, such as ``--network-add``,
-    which needs the network's ID.
+    The engine is not queried, so the caller must still apply the flags that need a lookup. For example,
+    ``--network-add`` needs the network's ID.
     """
     build = Build(copy.deepcopy(before), env, updating=True)
     _apply(build, ServiceUpdate.flags, options)
@@ -150,7 +150,7 @@ async def _service(name: str, recorder: Recorder) -> Spec:
 def _replace(
     service: Spec, after: Spec, recorder: Recorder, params: dict[str, str] | None = None, auth: str = ""
 ) -> None:
-    """Queues an API request in ``recorder`` that sets the service's spec to ``after``. Nothing is sent yet."""
+    """Queues an API request in ``recorder`` that replaces a service's spec. ``after`` is the new spec."""
     recorder.update("service", service, after, str(nested(service, "Spec", "Name") or ""), params, _headers(auth))
 
 
@@ -169,8 +169,9 @@ async def _network_id(name: str, recorder: Recorder, flag: str) -> str:
 
 
 async def _attachments(build: Build, recorder: Recorder, flag: str) -> list[Spec]:
-    """Returns the networks given with ``--network`` or ``--network-add`` as entries for the service spec, with each
-    network's name replaced by its ID.
+    """Converts the networks of ``--network`` or ``--network-add`` to entries for a service spec's ``Networks`` list.
+
+    Each network's name is replaced by its ID.
     """
     return [{**new, "Target": await _network_id(new["Target"], recorder, flag)} for new in build.networks]
 
@@ -246,8 +247,9 @@ async def auth_headers(image: str, options: OptionSet, env: CommandEnvironment) 
 
 
 def platforms_of(distribution: Spec) -> list[Spec]:
-    """Returns the ``Placement.Platforms`` list of a service spec, given the response to ``GET
-    /distribution/IMAGE/json``.
+    """Converts an image's platforms to a service spec's ``Placement.Platforms`` list.
+
+    ``distribution`` is the response to ``GET /distribution/IMAGE/json``.
     """
     return [_platform(platform) for platform in distribution.get("Platforms") or ()]
 

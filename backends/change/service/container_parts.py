@@ -17,8 +17,9 @@ _ALL, _RESET = "ALL", "RESET"
 
 
 class EnvPart:
-    """Converts between a service spec and ``--env`` and ``--env-file``. A variable given without ``=`` takes its value
-    from dnet-tui's own environment.
+    """Handles a service's environment variables: the flags ``--env`` and ``--env-file``.
+
+    A variable given without ``=`` takes its value from dnet-tui's own environment.
     """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
@@ -51,7 +52,10 @@ def _name(variable: str) -> str:
 
 
 def resolve_env(texts: Iterable[str], environ: Mapping[str, str]) -> list[str]:
-    """Expands each ``NAME`` without a value to ``NAME=value``, if ``environ`` defines it."""
+    """Fills in the values of environment variables that were given without one, as in ``--env NAME``.
+
+    ``NAME`` becomes ``NAME=value`` if the variable is set in ``environ``. All other entries are returned unchanged.
+    """
     return [f"{text}={environ[text]}" if "=" not in text and text in environ else text for text in texts]
 
 
@@ -157,8 +161,7 @@ class CredentialPart:
     def create(self, build: Build, flag_values: FlagValues) -> None:
         """Applies ``--credential-spec`` to a service spec. An empty value removes the credential spec.
 
-        If the old value was ``config://NAME``, the config ``NAME`` is also detached from the service, unless the new
-        value names the same config.
+        A config that was attached for an earlier ``config://NAME`` value is detached once it is no longer needed.
         """
         credential = dict(flag_values["credential-spec"][-1])
         configs = build.container.get("Configs") or ()
@@ -269,9 +272,9 @@ class CapabilityPart:
     def update(self, build: Build, flag_values: FlagValues) -> None:
         """Applies ``--cap-add`` and ``--cap-drop`` to a service spec, as the docker CLI does.
 
-        If the service drops ``NET_RAW``, then ``--cap-add NET_RAW`` only removes it from ``CapabilityDrop``. It is not
-        put in ``CapabilityAdd``. Likewise, ``--cap-drop`` of an added capability only removes it from
-        ``CapabilityAdd``.
+        A flag that reverses an earlier setting only cancels that setting. For example, if the service drops
+        ``NET_RAW``, then ``--cap-add NET_RAW`` removes the entry from ``CapabilityDrop`` and leaves ``CapabilityAdd``
+        unchanged.
         """
         before = [build.container.get(field) or () for field in self._fields.values()]
         add, drop = ({capability(text) for text in texts} for texts in before)

@@ -1,6 +1,7 @@
-"""Finds how a running stack differs from its last deploy, which dnet-tui saved as a revision.
+"""Finds how a running stack differs from the state that dnet-tui saved at the stack's last deploy.
 
-It separates manual changes from services that were rolled back because their update failed.
+A service can differ because someone changed it manually, or because its update failed and was rolled back. The two
+cases are reported separately.
 """
 
 from __future__ import annotations
@@ -49,8 +50,9 @@ async def read_drift(
 ) -> StackDrift:
     """Fetches a stack's services and compares them with the state that dnet-tui saved at the last deploy.
 
-    The stack's saved ``revisions`` are fetched too, unless they are passed in. An engine error is not raised, but
-    returned in the result's ``problem`` field.
+    ``revisions`` holds the saved states of past deploys. Pass ``None`` to fetch them from the engine.
+
+    An engine error is not raised. Its message is returned in the result's ``problem`` field.
     """
     networks = [{"Id": network.id, "Name": network.name} for network in snapshot.networks.values()]
     try:

@@ -36,9 +36,9 @@ def stopped(spec: Spec) -> Spec:
 
 
 def started(spec: Spec) -> Spec:
-    """Returns the spec that starts a service again, by undoing the changes that ``stopped`` made.
+    """Returns the spec that starts a stopped service again. This is the inverse of the function ``stopped``.
 
-    If someone has scaled the service up in the meantime, it keeps that replica count.
+    If someone has scaled the service up in the meantime, the new replica count is kept.
     """
     if nested(spec, "Labels", STOPPED_LABEL) is None:
         return spec

@@ -25,9 +25,9 @@ class Clock(Protocol):
     async def sleep(self, seconds: float) -> None: ...
 
     def call_later(self, seconds: float, call: Callable[[], object]) -> Callable[[], object]:
-        """Schedules ``call`` to run after ``seconds``, and returns a function that cancels it.
+        """Schedules a callback after a delay in seconds. Returns a function that cancels the callback.
 
-        A timer is several times cheaper than a sleeping task, which matters when hundreds of engines are monitored.
+        This is several times cheaper than a task that sleeps, which matters when hundreds of engines are monitored.
         """
 
 

@@ -1,4 +1,4 @@
-"""Parses and validates the URL that the user wants to test."""
+"""Parses and validates a URL that the user wants to trace, that is, to find out where a request to it fails."""
 
 from __future__ import annotations
 

@@ -13,8 +13,12 @@ _HINT = "use a port with plain HTTP, or a serversTransport with the certificate'
 
 
 def scheme_fault(evidence: UrlEvidence, *, is_gateway_error: bool) -> NetworkFault | None:
-    """Reports a problem if the proxy and its backend disagree on using TLS, or Traefik rejects the backend's
-    certificate.
+    """Returns the TLS problem between a reverse proxy and its backend, or ``None`` if no problem is found.
+
+    Two problems are detected: only one side uses TLS, or Traefik rejects the backend's certificate.
+
+    ``is_gateway_error`` is true if the request failed because the proxy got no response from the backend, as with a
+    502.
     """
     assert evidence.backend is not None
     front, name, route, direct = evidence.front_name, evidence.backend.name, evidence.route, evidence.backend_response
@@ -42,7 +46,10 @@ def scheme_fault(evidence: UrlEvidence, *, is_gateway_error: bool) -> NetworkFau
 
 
 def _verifies(route: ProxyRoute) -> bool | None:
-    """Returns whether Traefik checks a backend's certificate against its IP address; ``None`` if that is not known."""
+    """Returns whether Traefik requires a backend's certificate to be valid for the backend's IP address.
+
+    Returns ``None`` if that cannot be determined.
+    """
     settings = route.proxy.settings
     if route.proxy.kind != TRAEFIK or settings is None or "loadbalancer.serverstransport" in route.service_options:
         return None

@@ -1,6 +1,7 @@
-"""Lists the actions and views that are unavailable while a recorded past state is shown (a replay), with the reasons.
+"""Lists the actions and views that are unavailable in a replay, and the reason for each.
 
-These are all changes, and everything that needs a live cluster.
+A replay shows a recorded past state of the cluster. It cannot change anything, or use a feature that needs the live
+cluster.
 """
 
 from __future__ import annotations

@@ -46,7 +46,7 @@ def blocker_rows(
         unchecked = f"not checked  {format_unchecked(missing)}: a container there may also be using it"
         rows += [BLANK, *wrapped(unchecked, cells, "muted", limit=3)]
     if lost:
-        rows += [BLANK, (("Lost on removal", "strong bold"),)]
+        rows += [BLANK, (("Connectivity lost on removal", "strong bold"),)]
         advice = "A network in use cannot be replaced: create the new one first (n), then move the services."
         rows += [row for text in (*lost[:3], advice) for row in wrapped(text, cells, limit=3)]
     rows += [BLANK, line((f"{'tried' if engine_error else 'command':<10}", "muted"), tried)]

@@ -64,8 +64,9 @@ def _env(variable: str) -> str:
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Implements ``dnet-tui exec``: runs a command in a container and returns the command's exit code.
 
-    With ``--tools``, opens a debug shell in the container's network namespace instead. The shell's programs come from
-    the image ``tools_image``. If the container's node lacks that image, they come from the node itself.
+    With ``--tools``, opens a debug shell in the container's network namespace instead. The shell uses the programs of
+    the image in the ``tools_image`` setting. If the container's node lacks that image, the shell uses the node's own
+    programs.
 
     Raises ``UsageError`` and ``BackendError``.
     """
@@ -99,9 +100,10 @@ def _title(finder: Finder, container: Container) -> str:
 
 
 async def attach(session: ExecSession, exec_request: ExecRequest, name: str, *, outlives: bool = True) -> int:
-    """Connects a command running in a container to dnet-tui's stdin, stdout and stderr. Returns its exit code.
+    """Connects dnet-tui's stdin, stdout and stderr to a command in a container. Returns the command's exit code.
 
-    If ``outlives`` is true and dnet-tui is interrupted, warns that the command may still be running in the container.
+    If dnet-tui is interrupted, it warns that the command may still be running. Pass ``outlives=False`` to omit the
+    warning, if the command is stopped when dnet-tui exits.
     """
     if exec_request.tty and exec_request.stdin:
         ending = await hand_over(session)

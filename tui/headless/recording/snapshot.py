@@ -40,7 +40,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     since = arguments.since(args.since or "1h", now)
     until = arguments.since(args.until, now, "--until") if args.until else now
     if since > min(until, now):
-        raise UsageError("--since must be before " + ("--until; it is 1h by default" if until < now else "now"))
+        raise UsageError(
+            "--since must be before --until; --since defaults to 1h" if until < now else "--since must be before now"
+        )
     _check_target(target, args)
     snapshot = (await settle(connection.cluster, RequiredData(frozenset()), args.timeout)).snapshot
     source = recording_path(Path(folders.state()), snapshot)
@@ -75,9 +77,10 @@ def _check_target(target: Path, args: Arguments) -> None:
 async def _write_present(
     connection: ConnectedCluster, args: Arguments, target: Path, since: float
 ) -> tuple[Sequence[SkippedNode], int]:
-    """Writes the cluster's current state, and its events after the time ``since``, to the snapshot file ``target``.
+    """Writes the cluster's current state and its recent events to a snapshot file.
 
-    Returns the nodes that did not respond, and the number of events written.
+    ``since`` is the earliest event time to include. Returns the nodes that did not respond, and the number of events
+    written.
     """
     cluster = connection.cluster
     cluster.watch(replace(RECORDED, load=True, all_load=True))

@@ -20,4 +20,4 @@ class ChangeUi(PageUi, Protocol):
 
 
 class ChangeDialogUi(ChangeUi, OverlayUi, Protocol):
-    """The app's interface for dialogs that run docker commands and also need the screen's state or size."""
+    """The parts of the app that a dialog for a docker command may use. Combines ``ChangeUi`` and ``OverlayUi``."""

@@ -1,4 +1,4 @@
-"""The ``:routes`` page: lists the routes of reverse proxies, and traces them."""
+"""The ``:routes`` page: lists the routes of reverse proxies. The user can test a route with a network trace."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ class RoutesPage(ListPage):
 
     @property
     def interest(self) -> Interest:
-        """The cluster data that this page needs kept up to date.
+        """The cluster data that must be kept up to date for this page.
 
-        It includes the tasks of the reverse proxy services, which tell from which node to read each proxy's
-        configuration files.
+        This includes the tasks of the reverse proxies. A proxy's configuration files are read on the node that runs its
+        task.
         """
         interest = super().interest
         return replace(interest, services=interest.services | self._proxy_ids)
