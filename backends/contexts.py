@@ -29,7 +29,10 @@ _DEFAULT_PORTS = (2375, 2376, 80, 443)
 
 
 class TlsMaterial(NamedTuple):
-    """Files for a TLS connection; ``skip_verify`` trusts any server."""
+    """The certificate and key files for a TLS connection to an engine.
+
+    If ``skip_verify`` is true, the server's certificate is not verified.
+    """
 
     ca: Path | None = None
     cert: Path | None = None
@@ -40,7 +43,8 @@ class TlsMaterial(NamedTuple):
 def engine_label(context: str, url: str) -> str:
     """Returns the name that identifies an engine in dnet-tui's saved files.
 
-    This is the name of its docker context. If the default context is used with a non-default address, it is the URL.
+    Normally, returns the name of the docker context. Returns ``url`` instead if the context is ``default`` but the
+    engine is not at the default socket.
     """
     usual = context != DEFAULT_CONTEXT or url in ("", f"unix://{DEFAULT_SOCKET}")
     return context if usual else url
@@ -73,18 +77,18 @@ class EndpointSpec(NamedTuple):
 
     @property
     def host(self) -> str:
-        """Host name or address, without brackets; only for ``tcp`` and ``ssh``."""
+        """The URL's host name or IP address, without IPv6 brackets. Valid only for a ``tcp://`` or ``ssh://`` URL."""
         return urlsplit(self.url).hostname or ""
 
     @property
     def port(self) -> int | None:
-        """Port, if one was given; only for ``tcp`` and ``ssh``."""
+        """The URL's port, or ``None`` if the URL has no port. Valid only for a ``tcp://`` or ``ssh://`` URL."""
         return urlsplit(self.url).port
 
     def is_at(self, address: str) -> bool:
-        """Whether ``address`` refers to the same engine as this endpoint. Raises ``BadAddress`` if it is invalid.
+        """Returns whether ``address`` refers to the same engine as this endpoint.
 
-        Differences in notation and in the SSH user name are ignored.
+        Differences in notation and in the SSH user name are ignored. Raises ``BadAddress`` if ``address`` is invalid.
         """
         own_port = self.port if self.scheme == "tcp" else None
         other = parse_host(address, "the address", port=own_port if own_port in _DEFAULT_PORTS else 2375)

@@ -1,7 +1,7 @@
 """Builds the first snapshot of the cluster at startup, from prefetched Engine API responses.
 
-Later snapshots come from ``backends.state.feed``. This module avoids that package and asyncio, because both are slow to
-import.
+Later snapshots come from ``backends.state.feed``. This module imports neither ``backends.state.feed`` nor asyncio,
+because both are slow to import.
 """
 
 from __future__ import annotations
@@ -32,9 +32,10 @@ from backends.wire import decode
 def first_snapshot(responses: Prefetch, endpoint: str, kinds: Iterable[Kind], certificate: bool) -> Snapshot | None:
     """Builds a cluster snapshot from the Engine API responses that were prefetched at startup.
 
+    Pass ``certificate=True`` to include the expiry date of the swarm's root certificate.
+
     Returns ``None`` if a response is missing or invalid, or if the swarm reports an error. The cause is reported later,
-    when the app makes its own requests. Set ``certificate`` if the expiry date of the swarm's root certificate is
-    needed.
+    when the app makes its own requests.
     """
     now = time.time()
     try:

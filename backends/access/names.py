@@ -1,8 +1,8 @@
-"""Validates untrusted host names, user names and ports.
+"""Validates untrusted host names, user names and ports before they are passed to ``ssh``.
 
-Names come from the swarm, where every node chooses its own. A name with a leading dash would be parsed as an ``ssh``
-option, and ``$(…)`` would run a command in a ``ProxyCommand``. OpenSSH rejects such names since 9.6 (``valid_hostname``
-and ``valid_ruser`` in ssh.c); this module rejects them before they reach ssh.
+Host names are untrusted because every swarm node chooses its own host name. A name with a leading dash would be parsed
+as an ``ssh`` option. A name that contains ``$(…)`` would run a command in a ``ProxyCommand``. OpenSSH itself rejects
+such names only since 9.6 (``valid_hostname`` and ``valid_ruser`` in ssh.c).
 """
 
 from __future__ import annotations

@@ -26,14 +26,20 @@ class ViaSwarm(enum.StrEnum):
 
 
 class Route(enum.StrEnum):
-    """The network over which dnet-tui's relay task on a node connects to its relay container on the manager."""
+    """The network over which a relay task connects to dnet-tui's relay container on the manager.
+
+    A relay task is a temporary swarm task that gives dnet-tui access to a node without SSH.
+    """
 
     HOST = "host network"
     OVERLAY = "overlay"
 
 
 class RelayPlan(Struct, frozen=True):
-    """The image with which dnet-tui would run its relay task on a node, or the reason why the node cannot run one."""
+    """Says whether a node can run a relay task, and with which image.
+
+    A relay task is a temporary swarm task that gives dnet-tui access to a node without SSH.
+    """
 
     node_id: str
     image: str = ""
@@ -84,7 +90,7 @@ class RelayPolicy(Struct, frozen=True):
     """The user's settings for dnet-tui's relay service, which reaches nodes without SSH. By default it is disabled."""
 
     mode: ViaSwarm = ViaSwarm.NEVER
-    refusal: str = "dnet-tui's relay service is turned off."
+    refusal: str = "dnet-tui's relay service, which reaches nodes without SSH, is turned off."
     """The error message to show if ``mode`` is ``NEVER``. It names the setting that disables the relay service."""
     image: str = ""
     """The value of the ``relay_image`` setting: an image that nodes may pull to run a relay task."""
@@ -99,7 +105,7 @@ class RelayPolicy(Struct, frozen=True):
 class SwarmLink(Protocol):
     """Starts and stops the relay service, a temporary swarm service through which nodes are reached without SSH.
 
-    Listeners are notified of its state changes in the same way as for ``Nodes.access_status``.
+    When the relay's state changes, listeners are notified just as they are when ``Nodes.access_status`` changes.
     """
 
     @property
@@ -108,7 +114,10 @@ class SwarmLink(Protocol):
 
     @property
     def confirmation(self) -> str:
-        """In a context that is marked as production, the name that the user must type to start the relay service."""
+        """The context name that the user must type to start the relay service.
+
+        Empty unless the docker context is marked as production.
+        """
 
     @property
     def automatic(self) -> bool:
@@ -116,31 +125,34 @@ class SwarmLink(Protocol):
 
     @property
     def relay_image(self) -> str:
-        """The image that a node may pull for its relay task if it has none to reuse; empty if not configured."""
+        """The fallback image for dnet-tui's relay service; empty if not configured.
+
+        A node may pull this image if none of its local images is suitable.
+        """
 
     @property
     def served(self) -> frozenset[str]:
         """The IDs of the nodes that dnet-tui reaches, or is trying to reach, through the relay service."""
 
     async def plan(self, node_ids: Iterable[str]) -> tuple[RelayPlan, ...]:
-        """Returns, for each node, the image that its relay task would use, or why it cannot run one.
+        """Checks whether each node can run a task of dnet-tui's relay service, and chooses the task's image.
 
         Changes nothing. Raises ``BackendError``.
         """
 
     def start(self, plans: Sequence[RelayPlan]) -> None:
-        """Starts the relay service on the nodes in ``plans``, which the user has confirmed.
+        """Starts the relay service on the nodes in ``plans``. Call this after the user has confirmed the plans.
 
-        The confirmation also covers nodes that join later, and nodes in ``plans`` whose ``problem`` goes away, as long
-        as they pull only ``relay_image`` or an image whose pull the user has confirmed.
+        The confirmation also covers nodes that join the swarm later, and planned nodes whose ``problem`` goes away.
+        Such a node may pull only ``relay_image``, or an image that the user has agreed to pull.
 
-        Open SSH prompts for these nodes are closed, and requests to them wait until the relay is connected. Raises
-        ``BackendError`` if the relay service is disabled or is still being removed.
+        Any open SSH prompts for the planned nodes are closed. Requests to those nodes wait until the relay is
+        connected. Raises ``BackendError`` if the relay service is disabled or is still being removed.
         """
 
     async def end(self) -> None:
         """Stops the relay service and removes its swarm objects. dnet-tui goes back to SSH for all nodes.
 
-        The relay does not start again until the user confirms it, even with ``ViaSwarm.ALWAYS``. Raises
-        ``BackendError`` if the removal failed or could not be confirmed.
+        Starting the relay again requires the user's confirmation, even with the setting ``via_swarm = "always"``.
+        Raises ``BackendError`` if the removal failed or could not be verified.
         """

@@ -1,6 +1,7 @@
-"""Parses log streams: splits off timestamps and ``--details`` attributes, and rejoins lines Docker split.
+"""Parses Docker log streams into lines.
 
-Lines longer than ``LINE_LIMIT`` bytes are truncated.
+Timestamps and ``--details`` attributes are separated from the text. Docker sends a long line in several messages, which
+are joined again here. Lines longer than ``LINE_LIMIT`` bytes are truncated.
 """
 
 from __future__ import annotations
@@ -82,10 +83,10 @@ class LogParser:
         return lines
 
     def _parse_tty(self, data: bytes, ends: Sequence[int], lines: list[LogLine]) -> None:
-        """Parses the log of a container with a TTY, which has no frame headers between messages.
+        """Parses the log of a container with a TTY. Such a log has no frame headers between messages.
 
-        A message ends at a newline or at the end of an HTTP chunk. ``ends`` has the offsets in ``data`` at which chunks
-        end.
+        Instead, messages are separated by newlines or by HTTP chunk boundaries. ``ends`` holds the offsets of the chunk
+        boundaries in ``data``.
         """
         start = 0
         for end in ends:
@@ -123,7 +124,8 @@ class LogParser:
     def _parse_message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
         """Parses one log message from the engine and appends its complete lines to ``lines``.
 
-        Returns the unfinished line, if any, since Docker splits lines over 16 KiB across messages.
+        Docker splits a line of more than 16 KiB across several messages. If this message leaves a line unfinished, that
+        line is returned.
         """
         pending, self._continued = self._continued, None
         if pending is not None:
@@ -199,7 +201,7 @@ class _PartialLine:
     def add(self, data: bytes, whole: bool) -> list[LogLine]:
         """Appends ``data`` to this unfinished log line, and returns any lines that are now ready to show.
 
-        Set ``whole`` if the line ends with ``data``.
+        Pass ``whole=True`` if ``data`` is the last piece of the line.
         """
         texts: list[str] = []
         parts = data.split(b"\n") if b"\n" in data else [data]  # much faster than splitting
@@ -218,8 +220,8 @@ class _PartialLine:
     def _overflow(self) -> Iterator[str]:
         """Removes and yields text from the front of the buffer until at most ``LINE_LIMIT`` bytes remain.
 
-        Splits at a carriage return if possible. A progress bar starts each redraw with one, so this avoids cutting a
-        redraw in half.
+        Splits at a carriage return if possible. Progress bars separate their updates with carriage returns, so each
+        update stays in one piece.
         """
         while len(self._text) - self._text.endswith(b"\r") > LINE_LIMIT:
             end = self._text.rfind(b"\r", 1, LINE_LIMIT + 1)

@@ -1,11 +1,13 @@
-"""Sends Engine API requests through the Docker SDK (``docker.APIClient``): those that change something, image pulls and
-file copies.
+"""Sends Engine API requests through the Docker SDK (``docker.APIClient``).
 
-Everything here blocks. Import this module on a worker thread too: importing the SDK takes about 100 ms.
+The SDK is used for requests that change something, for image pulls and for file copies.
 
-The engine must receive exactly the request that the docker CLI would send. ``LinkAdapter`` therefore checks the request
-that an SDK method builds before sending it. If it differs, the intended request is sent with the generic
-``APIClient.request`` instead. ``docs/decisions.md`` lists those requests and the reasons.
+All calls block, so make them on a worker thread. Also import this module on a worker thread, because importing the SDK
+takes about 100 ms.
+
+The engine must receive exactly the request that the docker CLI would send. ``LinkAdapter`` therefore compares each
+request that an SDK method builds with the intended request. If the two differ, the intended request is sent with the
+generic ``APIClient.request``. ``docs/decisions.md`` lists these cases and the reasons.
 """
 
 from __future__ import annotations
@@ -104,14 +106,13 @@ _METHODS: dict[str, Callable[[Any, str, dict[str, str], Any], object]] = {
 
 
 class _Differs(Exception):
-    """Raised instead of sending a request if a Docker SDK method built a different request from the intended one."""
+    """Raised if a Docker SDK method builds a request that differs from the intended request. Nothing is sent."""
 
 
 class LinkAdapter(requests.adapters.BaseAdapter):
-    """A ``requests`` adapter that passes the Docker SDK's request to ``transmit``, which sends it over dnet-tui's own
-    connection.
+    """A ``requests`` adapter that makes the Docker SDK use dnet-tui's own connection to the engine.
 
-    Each instance sends at most one request.
+    ``transmit`` is the function that sends a request over that connection. Each adapter sends at most one request.
     """
 
     def __init__(self, transmit: Transmit) -> None:

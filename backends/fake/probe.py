@@ -40,7 +40,7 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 class Sniffer:
     """A simulated packet capture on one node.
 
-    It waits for ``marks`` test packets, or captures ordinary overlay traffic if ``marks`` is 0.
+    ``marks`` is the number of test packets to wait for. If that number is 0, ordinary overlay traffic is captured.
     """
 
     marks: int = 0
@@ -83,10 +83,11 @@ class FakeNamespace:
 
     @classmethod
     def find(cls, world: World, host: FakeHost, at: str) -> FakeNamespace:
-        """Returns the simulated network namespace named by ``at``.
+        """Looks up a simulated network namespace on ``host``.
 
-        ``at`` is a container ID, a Docker namespace such as ``ingress_sbox``, or empty for the node's own. If there is
-        no such namespace, raises the same ``OSError`` as the real script in ``backends.on_node``.
+        The argument ``at`` is a container ID, or the name of a Docker namespace such as ``ingress_sbox``. An empty
+        string selects the host's own namespace. A missing namespace raises the same ``OSError`` as on a real node (see
+        ``backends.on_node``).
         """
         if not at:
             return cls(world, host, None, None, interfaces_of(world, host, None))
@@ -125,7 +126,7 @@ class FakeNamespace:
         return nic, endpoint_at(self.world, self.host, self.container, nic, address)
 
     def round_trip(self, nic: Nic, endpoint: FakeEndpoint, port: str, size: int = 84) -> bool:
-        """Simulates a packet to ``endpoint`` and its reply. Returns whether both arrive."""
+        """Simulates sending a packet to ``endpoint`` and receiving a reply. Returns whether both packets arrive."""
         network = self.world.networks.get(nic.network)
         directions = (self.host, endpoint.host), (endpoint.host, self.host)
         if network is None:
@@ -138,9 +139,9 @@ def _ip_of(nic: Nic) -> str:
 
 
 def _send(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int) -> bool:
-    """Simulates sending a packet over an overlay network. Returns whether it arrives.
+    """Simulates sending a packet over an overlay network. Returns whether the packet arrives.
 
-    Packet sniffers running on the two nodes record the packet if it is encrypted.
+    If the network is encrypted, the packet is also reported to any packet captures that run on the two nodes.
     """
     stages = overlay_stages(world, source, target, network, size)
     if source is not target and network["Driver"] == "overlay" and "encrypted" in network["Options"]:
@@ -327,7 +328,10 @@ def _connect(namespace: FakeNamespace, request: Obj) -> Obj:
 
 
 def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> bool:
-    """Returns false if the simulated routing mesh drops a connection to ``port`` on the node ``entry``."""
+    """Returns whether a connection to ``port`` gets through the simulated routing mesh.
+
+    ``entry`` is the node that receives the connection. Returns ``True`` if the port is not published through the mesh.
+    """
     for (network, address), service in endpoint_index(world).virtual.items():
         ports = service["Endpoint"].get("Ports") or () if world.networks[network]["Ingress"] else ()
         if any(
@@ -421,9 +425,10 @@ def _http_get(namespace: FakeNamespace, request: Obj) -> Obj:
 
 
 def _http_watch(namespace: FakeNamespace, request: Obj) -> Obj:
-    """Simulates watching a proxy container's outgoing connections while a test HTTP request passes through it.
+    """Simulates watching a proxy container's outgoing connections while a test HTTP request passes through the proxy.
 
-    Returns immediately, with the backend connection that the container would open for the request's host name.
+    The result describes the backend connection that the proxy would open for the request's host name. The simulation
+    does not wait for the request.
     """
     proxy = web.proxy_of(namespace.world, 443) if request["tls"] else None
     status, sender, dial = _proxied(namespace.world, proxy, request["host"]) if proxy else (0, "", None)

@@ -58,7 +58,10 @@ class DemoActivity:
                 self.after(self.world.random.uniform(0.5, 4.0), lambda t=task: self.scene.orchestrator.wake(t))  # type: ignore[misc]
 
     def resume_rollout(self) -> None:
-        """Continues the rolling update of ``shop_api``, which is in progress at slot 4 when the demo starts."""
+        """Continues the rolling update of the simulated service ``shop_api``.
+
+        When the demo starts, the update has reached the service's fourth replica.
+        """
         service = self.world.get("service", "shop_api")
         if service is None:
             return
@@ -119,7 +122,7 @@ class DemoActivity:
     def visitor(self) -> None:
         """Generates Docker events for the demo's standalone container ``toolbox``.
 
-        Calls alternate between restarting the container and briefly connecting it to an overlay network.
+        One call restarts the container. The next call briefly connects it to an overlay network, and so on in turn.
         """
         self._round += 1
         host = self.world.hosts["manager-1"]

@@ -56,7 +56,7 @@ _EFFECTS = (
 
 @dataclass(frozen=True, slots=True)
 class DockerFix:
-    """A fix that is one or more docker commands that dnet-tui can plan and send itself."""
+    """A fix for a network problem, consisting only of docker commands. dnet-tui sends them through the Docker API."""
 
     requests: tuple[Request, ...]
 

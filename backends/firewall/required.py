@@ -62,7 +62,8 @@ def required_traffic(snapshot: Snapshot, node_id: str, addresses: Mapping[str, S
 class NodeFirewall:
     """Builds the firewall commands that allow Swarm's traffic on one node.
 
-    ``node`` holds the node's current rules and interfaces. Pass an empty state if they could not be read.
+    ``node`` holds the node's current firewall rules and interfaces. If the node could not be inspected, pass an empty
+    ``NodeNetState``.
     """
 
     def __init__(self, node: responses.NodeNetState, traffic: RequiredTraffic) -> None:
@@ -92,9 +93,10 @@ class NodeFirewall:
         return list(dict.fromkeys(filter(None, lines)))
 
     def _defaults(self, traversal: Traversal, peer: str) -> list[RuleHit]:
-        """Returns the default-deny rules or policies that apply to traffic with the address ``peer``.
+        """Returns the default-deny rules or policies that apply to traffic between this node and another host.
 
-        They are found by evaluating the firewall for a packet to an unused port.
+        ``peer`` is the other host's IP address. The rules are found by evaluating the firewall for a packet to an
+        unused port.
         """
         ends = [(peer, f"{_UNUSED_PORT} udp")]
         if traversal is Traversal.FORWARD:

@@ -47,7 +47,7 @@ def one_of(key: str, *values: str, negated: bool = False, mask: str = "") -> Rul
 
 
 def tcp_flags(names: str) -> str:
-    """Converts ``syn,ack`` to the number ``18``."""
+    """Converts comma-separated TCP flag names to their bitmask, as a decimal string: ``syn,ack`` gives ``"18"``."""
     words = names.lower().split(",")
     return str(sum(int(word, 16) if re.fullmatch("0x[0-9a-f]+", word) else _TCP_FLAGS.get(word, 0) for word in words))
 

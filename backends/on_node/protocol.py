@@ -29,9 +29,11 @@ def requests(
 ) -> "Iterator[dict[str, Any] | None]":
     """Prints a ``hello`` message, then yields each JSON request from stdin until EOF.
 
-    Yields ``None`` when the monotonic time returned by ``due()`` is reached, so that the caller can do periodic work.
-    After ``silence`` seconds without input, the connection counts as dead and the process exits, even if it is blocked
-    on writing.
+    ``due`` is a function that returns the monotonic time of the caller's next periodic work. When that time is reached,
+    ``None`` is yielded.
+
+    ``silence`` is a timeout in seconds. If no input arrives for that long, the connection counts as dead. The process
+    then exits, even in the middle of a blocked write.
     """
     for number in (signal.SIGPIPE, signal.SIGALRM):
         signal.signal(number, signal.SIG_DFL)

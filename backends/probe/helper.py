@@ -40,9 +40,10 @@ ENTER_HOST = ("nsenter", "--target", "1", "--mount", "--uts", "--ipc", "--")
 
 
 def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
-    """Returns the ``docker run`` command for the privileged container that inspects a node's networking.
+    """Returns a ``docker run`` command that shows the user how dnet-tui starts its privileged helper container.
 
-    The flags are those of the docker CLI release that matches ``api_version``.
+    The helper container inspects a node's networking. The command uses the flag syntax of the docker CLI release that
+    matches ``api_version``.
     """
     # Docker CLI 25 (API 1.44) introduced bind-recursive, and CLI 29 rejects the older bind-nonrecursive.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
@@ -166,8 +167,12 @@ async def run(
 ) -> tuple[str, EngineSession]:
     """Starts a temporary container. Returns its ID and a connection to its standard input and output.
 
-    ``host`` is the container's ``HostConfig``. Closing the connection removes the container; with ``kill=False``, it
-    only closes the container's stdin. With the default ``image``, the node's file system is mounted read-only, so that
+    ``host`` is the container's ``HostConfig``.
+
+    By default, closing the connection removes the container. With ``kill=False``, closing the connection only closes
+    the container's stdin.
+
+    The default ``image`` contains no programs. With that image, the node's file system is mounted read-only, so that
     the container can run the node's programs.
     """
     info = await engine.info()
@@ -192,11 +197,12 @@ async def run(
 
 @contextlib.asynccontextmanager
 async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[str]:
-    """Imports an almost empty image from which to create a temporary container, and yields the image's ID.
+    """Imports an almost empty image for a temporary container, and yields the image's ID.
 
-    The image is removed on exit from the context; a container that was created from it keeps its files. If dnet-tui is
-    killed before then, the image stays behind. It is later removed by ``sweep``, or by the temporary swarm service
-    (relay service) that ``labels`` identify.
+    The image is removed at the end of the ``with`` block. A container that was created from the image keeps its files.
+
+    If dnet-tui is killed inside the block, ``sweep`` removes the image later. If ``labels`` contains ``RUN_LABEL``, the
+    image gets that label too, so that the cleanup of dnet-tui's relay service can also remove it.
     """
     owner = f" {RUN_LABEL}={labels[RUN_LABEL]}" if RUN_LABEL in labels else ""
     params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1{owner}"}
@@ -215,8 +221,10 @@ async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[
 async def sweep(engine: Engine, now: float | None = None, label: str = HELPER) -> None:
     """Removes the containers and images that stay behind if dnet-tui is killed while starting a temporary container.
 
-    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time, if known. Only
-    objects with ``label`` are removed. Never raises ``BackendError``.
+    Only containers that never started need this, because the engine removes a started container when it exits.
+
+    ``label`` is the Docker label that selects the containers and images. ``now`` is the engine's current time, if
+    known. Never raises ``BackendError``.
     """
     for collection, more in (("containers", {"status": ["created"]}), ("images", {})):
         with contextlib.suppress(BackendError):

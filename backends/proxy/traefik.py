@@ -34,7 +34,10 @@ _PORT = "loadbalancer.server.port"
 
 
 def entry_points(proxy: ReverseProxy) -> dict[str, int]:
-    """Returns the TCP port of each entry point by its lower-case name; empty if the settings were not read."""
+    """Maps the lower-case name of each Traefik entry point to its TCP port.
+
+    The result is empty if Traefik's static configuration could not be read.
+    """
     ports = {}
     for key, value in (proxy.settings or {}).items():
         name, port = re.fullmatch(r"entrypoints\.([^.]+)\.address", key), re.search(r":(\d{1,5})(/tcp)?$", value)
@@ -192,7 +195,7 @@ class TraefikRoutes:
     def _is_wanted(self, source: LabelSource) -> bool:
         """Returns whether a service or container is meant to get a Traefik route of its own.
 
-        Even if it is not, other routers may use the middlewares and Traefik services that its labels define.
+        Labels without a route of their own can still define middlewares and Traefik services for other routers to use.
         """
         return (
             "enable" in source.labels.values or source.labels.has("http.routers.") or self._exposes_by_default(source)
@@ -256,7 +259,10 @@ class TraefikRoutes:
                 yield self._port_problem(owner, name, "")
 
     def _port_problem(self, owner: Workload, service: str, value: str) -> RouteProblem:
-        """Reports a Traefik service's ``loadbalancer.server.port`` label as missing, or its ``value`` as invalid."""
+        """Describes a missing or invalid ``loadbalancer.server.port`` label of a Traefik service.
+
+        ``value`` is the label's value, or empty if the label is missing.
+        """
         listening, label = (
             checks.open_ports(self._listeners.get(owner.key.id, {})),
             f"traefik.http.services.{service}.{_PORT}",
@@ -385,7 +391,11 @@ class TraefikRoutes:
         return tuple((ports[one], tls or self._enables_tls(one)) for one in used)
 
     def _used_entry_points(self, options: Mapping[str, str]) -> list[str]:
-        """Returns a Traefik router's entry points: the valid ones that it lists, or the defaults if it lists none."""
+        """Returns the names of the entry points that a Traefik router uses.
+
+        Unknown names in the router's ``entrypoints`` option are skipped. A router without that option uses Traefik's
+        default entry points.
+        """
         if named := items(options.get("entrypoints", "").lower()):
             return [one for one in named if one in self._entry_points]
         defaults = [
@@ -402,8 +412,11 @@ class TraefikRoutes:
     ) -> LabelSource | None:
         """Resolves a Traefik router's reference to a service or middleware, such as ``auth@swarm``.
 
-        ``text`` is the reference, and ``named`` holds all references in the same label. Returns the labels that contain
-        the definition, or ``None`` if there are none. Any problems are appended to ``problems``.
+        Returns the ``LabelSource`` that defines the service or middleware, or ``None`` if no definition is found. Any
+        problems are appended to ``problems``.
+
+        ``text`` is the reference to resolve. ``named`` is the label's whole list of references, which is needed to
+        suggest a corrected label.
         """
         name, _, provider = text.partition("@")
         if provider not in ("", "docker", "swarm"):
@@ -435,9 +448,10 @@ class TraefikRoutes:
     def _lost_middleware(
         self, source: LabelSource, router: str, name: str, definer: LabelSource, reason: RouteProblem
     ) -> RouteProblem:
-        """Reports a router that uses a middleware defined on another swarm service, whose labels Traefik ignores.
+        """Describes the problem of a router whose middleware is defined in labels that Traefik ignores.
 
-        ``reason`` says why Traefik ignores them.
+        ``source`` holds the router's labels. ``definer`` holds the ignored labels, which belong to a different service
+        or container. ``reason`` is the problem that makes Traefik ignore those labels.
         """
         owner, other = source.owner, definer.owner.name
         message = f"The router {router} on {owner.name} uses the middleware {name} of {other}. {reason.fault.message}"
@@ -481,10 +495,11 @@ class TraefikRoutes:
         return replace(route, problems=tuple(problems))
 
     def _networks(self, source: LabelSource, problems: list[RouteProblem]) -> tuple[Network, ...]:
-        """Returns the backend's networks that Traefik may connect over, and appends any network problem to
-        ``problems``.
+        """Returns the networks over which Traefik may connect to a backend.
 
-        This is the configured network if the backend is attached to it, and otherwise all of the backend's networks.
+        If Traefik is configured to use one of the backend's networks, as with the label ``traefik.docker.network``,
+        only that network is returned. Otherwise, all of the backend's networks are returned. Any network problem is
+        appended to ``problems``.
         """
         proxy, backend, values = self._proxy, source.owner, source.labels.values
         modern = self._knows_swarm_labels() and source.swarm
@@ -521,10 +536,12 @@ class TraefikRoutes:
 
 
 def _relabel(source: LabelSource, router: str, option: str, value: str) -> str:
-    """Returns the command that sets one option of a Traefik router by changing its label; empty if none is safe.
+    """Returns the docker command that sets one option of a Traefik router, by changing the option's label.
 
-    A repaired catch-all router could take the requests of other routers. So it is given priority 1, and no command is
-    offered if its labels set a higher priority.
+    Returns an empty string if no safe command exists.
+
+    A catch-all router matches every request, so fixing it could divert requests from other routers. The command
+    therefore gives a catch-all router priority 1. If the router's labels set a higher priority, no command is offered.
     """
     if not value or not source.swarm:
         return ""

@@ -1,4 +1,7 @@
-"""Keeps a recording small: merges rows, downsamples old metrics, and deletes data beyond the age and size limits."""
+"""Keeps a recording, the SQLite file with a cluster's history, small.
+
+Merges small database rows, downsamples old metrics, and deletes data beyond the age and size limits.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ _THIN_AT_ONCE = 6
 
 
 def merge_fresh(database: Database) -> None:
-    """Merges the recently written small rows of each data type, because they compress badly and are slow to read."""
+    """Merges the recently written database rows of each data type into larger rows.
+
+    Small rows compress badly and are slow to read.
+    """
     with database.transaction():
         streams = database.query("SELECT DISTINCT stream FROM chunks WHERE level = ?", int(Level.FRESH))
     for (stream,) in streams:
@@ -24,9 +30,10 @@ def merge_fresh(database: Database) -> None:
 
 
 def close_key_frame(database: Database) -> None:
-    """Merges the rows of the last key frame (a full copy of the cluster's state) with the changes recorded after it.
+    """Compresses the last key frame together with the changes that were recorded after it.
 
-    This saves space: a changed object compresses to a few bytes when it is stored next to its previous version.
+    A key frame is a full copy of the cluster's state. Merging the database rows saves space, because a changed object
+    compresses to a few bytes when it is stored next to its previous version.
     """
     merge_fresh(database)
     for stream in values.STATE:
@@ -72,10 +79,12 @@ def used_bytes(database: Database) -> int:
 
 
 def delete_oldest(database: Database, before: int, size: int) -> None:
-    """Deletes the oldest recorded data until none predates ``before`` and the file is at most ``size`` bytes.
+    """Deletes the oldest data of a recording until the recording is within its age and size limits.
 
-    Data is deleted one key frame (a full copy of the cluster's state) at a time, together with the changes that follow
-    it. The newest key frame is always kept.
+    ``before`` is the cutoff time: older data is deleted. ``size`` is the maximum size in bytes.
+
+    Each step deletes one key frame (a full copy of the cluster's state) and the changes that follow that key frame. The
+    newest key frame is always kept.
     """
     while True:
         too_large = used_bytes(database) > size

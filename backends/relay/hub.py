@@ -1,8 +1,10 @@
-"""The relay container on the manager (hub), which forwards connections from the nodes' relay tasks to dnet-tui.
+"""Runs the relay container ("hub") on the manager. The container forwards connections from relay tasks to dnet-tui.
+
+A relay task is a temporary swarm task that gives dnet-tui access to a node without SSH.
 
 The container runs sshd on its stdin and stdout, and dnet-tui logs in through the Docker API. While a relay task is
-starting, dnet-tui has that sshd listen on a TCP port. Anyone can connect to the port, so the name that a client sends
-is trusted only after the client has proved that it holds the task's SSH host key.
+starting, that sshd listens on a TCP port. The task connects to the port and sends a name to identify itself. Anyone
+else could do the same, so a client must also prove that it holds the task's SSH host key.
 """
 
 from __future__ import annotations
@@ -99,11 +101,14 @@ class Hub:
     ) -> Hub:
         """Starts a relay container (hub) on ``engine``, and logs in to its sshd. Raises ``BackendError``.
 
-        If ``removes`` is given, the container removes the Docker objects with that label before it exits.
+        ``removes`` is an optional Docker label. Before the container exits, it removes all objects that have this
+        label.
 
-        The container exits after ``max_silence`` seconds without input from dnet-tui. Input to this container also
-        keeps the container ``main_hub_id`` alive, because on a slow uplink, an upload to one delays the heartbeats to
-        the other.
+        The container exits after ``max_silence`` seconds without input from dnet-tui.
+
+        ``main_hub_id`` is the ID of the main relay container, if the new container is an additional one. Input to the
+        new container then also keeps the main container alive. Without this, a large upload on a slow connection could
+        delay the main container's heartbeats until it exits.
         """
         public = key.export_public_key().decode().strip()
         command = specs.command(specs.MAIN_HUB if removes else specs.HUB, public, str(max_silence), name, removes)
@@ -151,9 +156,10 @@ class Hub:
     async def expect(
         self, name: str, host_key: asyncio.Future[SSHKey]
     ) -> AsyncIterator[asyncio.Future[SSHClientConnection]]:
-        """Yields a future for the SSH connection to a relay task that is about to connect to this container.
+        """Prepares for a relay task to connect to this relay container. Yields a future for the SSH connection.
 
-        dnet-tui logs in to the first client that identifies itself as ``name`` and proves that it holds ``host_key``.
+        The task opens the TCP connection, but acts as the SSH server. It must identify itself by sending ``name``, and
+        prove that it holds ``host_key``. dnet-tui logs in over the first incoming connection that passes both checks.
         """
         result: asyncio.Future[SSHClientConnection] = asyncio.get_running_loop().create_future()
         logins: set[asyncio.Task[Any] | None] = set()
@@ -195,9 +201,9 @@ class Hub:
             task.cancel()
 
     async def _send_heartbeats(self) -> None:
-        """Sends a packet at regular intervals, because the relay container exits when it gets no input.
+        """Sends a packet to the relay container at regular intervals, because the container exits without input.
 
-        asyncssh's keepalives are not enough: it sends none while it is receiving data.
+        SSH keepalives are not enough, because asyncssh does not send them while data is arriving.
         """
         while self.is_up:
             self.connection.send_debug("")

@@ -33,8 +33,10 @@ class Interval:
 def intervals(replica: Replica, run: Rollout, now: float) -> tuple[Interval, ...]:
     """Returns the periods that a replica's tasks spent in each state during a rollout, sorted by start time.
 
-    The periods of an old task and its replacement can overlap. Clock skew can shorten a period: the swarm leader
-    timestamps a task's creation, but the task's node timestamps its later states.
+    The periods of an old task and its replacement can overlap.
+
+    The swarm leader timestamps a task's creation, but the task's node timestamps its later states. If the node's clock
+    is behind the leader's, the task's first period therefore looks shorter than it was.
     """
     spans = (interval for task in replica.tasks for interval in _task_intervals(task, run, now))
     return tuple(sorted(spans, key=lambda interval: interval.start))

@@ -36,7 +36,11 @@ _FACTS = (
 
 @dataclass(frozen=True, slots=True)
 class EngineAccess:
-    """How to access an engine: a forwarded ``socket``, or a ``command`` that speaks HTTP on stdin and stdout."""
+    """How to access the Docker engine on an SSH host.
+
+    Either ``socket`` or ``command`` is set. ``socket`` is the path of a remote socket to forward. ``command`` is a
+    remote command that serves the Engine API on its stdin and stdout.
+    """
 
     access_method: str
     """Access method, for display: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``."""

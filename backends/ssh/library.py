@@ -13,8 +13,8 @@ from typing import Any
 async def load() -> None:
     """Imports asyncssh on a thread, so that the UI stays responsive.
 
-    After that, ``import asyncssh`` inside a function is instant. The modules ``attempt``, ``login`` and ``offers``
-    import asyncssh at module level, so do not import them before this has finished.
+    Afterwards, ``import asyncssh`` inside a function is instant. Await this function before importing ``attempt``,
+    ``login`` or ``offers`` from ``backends.ssh``, because those modules import asyncssh at module level.
     """
     if not _import_future().done():
         await asyncio.shield(asyncio.wrap_future(_import_future()))
@@ -24,15 +24,15 @@ async def load() -> None:
 
 @functools.cache
 def _import_future() -> Future[None]:
-    """Starts importing asyncssh on a thread, once, and returns a future that completes with the import.
+    """Returns a future that completes when asyncssh has been imported. The first call starts the import on a thread.
 
-    ``sys.modules`` cannot show completion: a module is listed as soon as it starts executing.
+    Checking ``sys.modules`` instead would not work, because a module is listed there before its import has finished.
     """
     return ThreadPoolExecutor(1).submit(_import_and_patch)
 
 
 def _import_and_patch() -> None:
-    """Imports and patches asyncssh. The patches only save CPU time, so they are skipped if they fail to apply."""
+    """Imports asyncssh and patches it to use less CPU time. If patching fails, asyncssh is used unpatched."""
     importlib.import_module("asyncssh")
     try:
         _patch()
@@ -41,12 +41,13 @@ def _import_and_patch() -> None:
 
 
 def _patch() -> None:
-    """Patches asyncssh, for the whole process, to do less work per packet.
+    """Applies two process-wide patches that make asyncssh do less work per packet.
 
-    One patch turns off the packet log. asyncssh formats a line for each packet even when that log is disabled.
+    The first patch removes packet logging. Unpatched, asyncssh formats a log line for each packet even when logging is
+    disabled.
 
-    The other stops asyncssh from sending an empty packet before each real one. The empty packets are a defence that
-    only CBC ciphers need (RFC 4251, 9.3.1), so they are kept for those. OpenSSH never sends them.
+    The second patch stops asyncssh from sending an empty packet before each real packet. Only CBC ciphers need this
+    defence (RFC 4251, 9.3.1), so the patch leaves CBC connections unchanged. OpenSSH never sends these empty packets.
     """
     from asyncssh.connection import SSHConnection
     from asyncssh.constants import MSG_IGNORE

@@ -22,7 +22,10 @@ EXIT_MEANINGS = {
 
 
 def listing(words: Sequence[str], max_items: int = 4) -> str:
-    """Joins words: ``a``, ``a and b``, ``a, b and c``; beyond ``max_items``: ``a, b, c and 7 more``."""
+    """Joins words into an English list, such as ``a, b and c``.
+
+    A list of more than ``max_items`` words is shortened, as in ``a, b, c and 7 more``.
+    """
     if len(words) > max_items:
         words = [*words[: max_items - 1], f"{len(words) - max_items + 1} more"]
     if len(words) < 2:
@@ -36,9 +39,10 @@ def plural(count: int, noun: str, many: str = "") -> str:
 
 
 def count_of(count: int, desired: int, what: str) -> str:
-    """Formats a count against the desired count, e.g. ``1 of 3 running``.
+    """Formats an actual count together with the desired count, such as ``1 of 3 running``.
 
-    During a scale-down, the result is ``4 running (3 desired)``; after a scale-down to zero, ``0 running``.
+    If the actual count is the higher one, the format is ``4 running (3 desired)``. If both counts are zero, the format
+    is ``0 running``.
     """
     if count > desired:
         return f"{count:,} {what} ({desired:,} desired)"

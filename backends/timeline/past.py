@@ -68,7 +68,10 @@ def runs(items: Iterable[_T], at: Callable[[_T], float], pause: float) -> Iterat
 
 
 def slots_of(tasks: Iterable[Task]) -> dict[tuple[str, int | str], list[Task]]:
-    """Groups tasks by service and slot, or node for a global service. Each group is oldest first."""
+    """Groups tasks by (service ID, slot). Each group is sorted oldest first.
+
+    A global service has no slots, so its tasks are grouped by (service ID, node ID).
+    """
     slots: dict[tuple[str, int | str], list[Task]] = defaultdict(list)
     for task in sorted(tasks, key=lambda task: task.created or 0.0):
         if task.service_id and task.created is not None:
@@ -136,9 +139,9 @@ class Past:
         return node.host if node is not None and isinstance(node.host, HostReport) else None
 
     def log_start(self, node_id: str) -> float:
-        """Returns the time since which a node's dockerd log is available.
+        """Returns the time from which a node's dockerd log is available.
 
-        Returns ``inf`` if the log was not read, and ``-inf`` if it goes back to before the node joined the swarm.
+        Returns ``inf`` if the log was not read. Returns ``-inf`` if the log covers the node's whole time in the swarm.
         """
         host = self.host(node_id)
         if host is None or host.engine.start is None:
@@ -150,14 +153,16 @@ class Past:
     def logged_on(self, topic: Topic, node_id: str) -> Sequence[Logged]:
         """Returns the log lines of type ``topic`` that concern a node.
 
-        Most come from the node's own log. Lines about expired heartbeats and registrations come from a manager's log.
+        Most of the lines come from the node's own logs. A manager's log supplies the lines which say that the node
+        missed its heartbeats or registered with the manager.
         """
         return self._logged_on.get((topic, node_id), ())
 
     def recorded_from(self, at: float) -> float:
-        """Returns the start of the uninterrupted period up to ``at`` for which the recording supplies all task changes.
+        """Returns the start of the recorded period that contains the given time.
 
-        Returns infinity if ``at`` was not recorded, or that part of the recording was not loaded.
+        A recorded period is a time range for which dnet-tui's recording of the cluster has every task change. Returns
+        infinity if the given time was not recorded, or if that part of the recording was not loaded.
         """
         recorded = self.sources.recorded
         starts = (max(start, recorded.versions_from) for start, end in recorded.spans if at <= end)
@@ -178,9 +183,10 @@ class Past:
         return f"{self.service_name(task.service_id)}.{task.slot or self.node_name(task.node_id)}"
 
     def task_observation(self, task: Task, text: str = "", at: float | None = None) -> Observation:
-        """Returns a line of evidence about a task: its name, followed by ``text`` or else by its state and error.
+        """Returns a line of evidence about a task, for the timeline.
 
-        Secrets in it are redacted.
+        The line consists of the task's name and ``text``. The default text is the task's state and error. Secrets in
+        the text are redacted.
         """
         text = self._redacted(text or f"{task.state}{f': {task.error}' if task.error else ''}")
         return Observation(
@@ -193,9 +199,11 @@ class Past:
     def ended(self, task: Task) -> float:
         """Returns the best estimate of when a finished task ended.
 
-        The timestamp in its status can be much too late: a node that was down reports only once it is back, and a
-        restarted engine may reset the timestamp. The first report of the failure, or the creation time of the
-        replacement task, is used if it is clearly earlier.
+        Normally, this is the timestamp of the task's status. But that timestamp can be much too late: a node that was
+        down reports only once it is back, and a restarted engine may reset the timestamp.
+
+        So two other times are considered: the first report that the task had ended, and the creation of its
+        replacement. If either is clearly before the status timestamp, the earlier of the two is returned.
         """
         at, successor = task.since or self.now, self.successors.get(task.id)
         earlier = [self._first_reports.get(task.id, at)]
@@ -207,8 +215,8 @@ class Past:
         """Returns whether the task that replaced ``task`` may be missing from Swarm's task history.
 
         Tasks disappear from the history when a service is scaled down or a node is removed. Swarm normally creates a
-        replacement before it shuts a task down, or soon after a failure. A long delay until the next known task
-        therefore suggests that one is missing.
+        replacement before it shuts a task down, or soon after a failure. So if the next known task was created much
+        later, the real replacement is probably missing.
         """
         service, successor = self.services.get(task.service_id), self.successors.get(task.id)
         if service is None or successor is None or not task.is_over:
@@ -222,8 +230,8 @@ class Past:
     def _estimate_clocks(self) -> None:
         """Estimates the clock offsets of the nodes that dnet-tui cannot connect to, from the timestamps of their tasks.
 
-        A task's status time is set by its node, and must lie between ``CreatedAt`` and ``UpdatedAt``, which the leader
-        sets. Any excess is due to the node's clock.
+        The swarm leader sets a task's ``CreatedAt`` and ``UpdatedAt``. The task's node sets the status timestamp, which
+        should lie between those two times. If it lies outside, the distance is taken as the node's clock offset.
         """
         offsets: dict[str, float] = {}
         for task in self.sources.tasks:
@@ -236,7 +244,11 @@ class Past:
             self._ahead[node_id] = self._ahead[self._leader] + (offset if abs(offset) > TOLERANCE else 0.0)
 
     def _pruned_until(self) -> dict[str, float]:
-        """Returns the time before which Swarm may have removed tasks from the history, by service ID."""
+        """Maps each service ID to the time from which the service's task history is complete.
+
+        Swarm keeps only a limited number of tasks per slot, so older tasks may have been deleted. Services that have
+        not reached this limit are omitted.
+        """
         default = self.snapshot.swarm.task_history if self.snapshot.swarm is not None else 5
         kept = Counter((task.service_id, task.slot or task.node_id) for task in self.sources.tasks)
         oldest: dict[tuple[str, int | str], float] = {}

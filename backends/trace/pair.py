@@ -58,7 +58,7 @@ class Pair:
 
     @property
     def to(self) -> str:
-        """The destination of the tested connection as ``name:port``, or just its name if there is no port."""
+        """The destination of the tested connection as ``name:port``, or as ``name`` if the test has no port."""
         name = self.b.name if self.b is not None else self.target.name
         return f"{name}:{self.port}" if self.port else name
 
@@ -74,9 +74,10 @@ class Pair:
 
     @property
     def address(self) -> str:
-        """The IP address to test: the target's own (not a virtual IP) on a network shared with the source.
+        """The destination IP address of the connectivity test.
 
-        For a node, this is the node's address. An address that the user typed is used as it is.
+        For a container, this is its address on a network that it shares with the source, never a virtual IP. For a
+        node, this is the node's address. An address that the user typed is used unchanged.
         """
         if self.target.host:
             answer = self.evidence.lookups.get((self.a.name, self.target.host))
@@ -102,15 +103,18 @@ class Pair:
 
     @property
     def fate(self) -> PacketFate | None:
-        """How far an unanswered test packet for this connection got, according to packet captures along its path.
+        """Where this connection's test packet was lost, according to packet captures along its path.
 
-        ``None`` if no such packet was captured, or if it got a reply.
+        ``None`` if the packet got a reply, or if no test packet was tracked.
         """
         return self.evidence.fates.get((self.a.name, self.address, self.port or -SMALL))
 
     @property
     def works(self) -> bool:
-        """True if the connection opened or, without a port, a ping got a reply."""
+        """Whether the source reached the destination in the connectivity test.
+
+        If the test has a port, a connection must have opened. Otherwise, a ping must have got a reply.
+        """
         call = self.connection if self.port else self.evidence.ping(self.a, self.address)
         return call is not None and call.result in ("open", "ok")
 
@@ -144,10 +148,11 @@ class Pair:
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def lost(self, fate: PacketFate | None) -> NetworkFault | None:
-        """Returns the network problem that caused a test packet to be dropped; ``None`` if it was not dropped.
+        """Returns the network problem that caused a test packet to be dropped, or ``None`` if no drop was found.
 
-        ``fate`` says where packet captures last saw the packet. If a problem already found on the nodes explains a drop
-        at that point, such as a stale ARP entry, that problem is returned as the root cause.
+        ``fate`` says where packet captures last saw the packet. Inspecting the nodes may already have revealed a
+        problem that explains a drop at that point, such as a stale ARP entry. In that case, that problem is returned as
+        the root cause.
         """
         if fate is None or fate.fault is None:
             return None
@@ -171,9 +176,9 @@ class Pair:
         return f"{bridge[0]} (network {name})" if (name := next(names, "")) else bridge[0]
 
     def _for_all_nodes(self, fault: NetworkFault) -> NetworkFault:
-        """Extends the firewall fix for blocked VXLAN traffic, so that it allows traffic from all other nodes.
+        """Returns ``fault`` with a broader fix: a firewall command that allows VXLAN traffic from every swarm node.
 
-        A rule that blocks the tested node usually blocks the other nodes too.
+        The test covered traffic from only some nodes. But a rule that blocks one node usually blocks all of them.
         """
         view = self.view
         node_id = next((id for id in view.nodes if view.name(id) == fault.fix_on), None)
@@ -199,10 +204,11 @@ class Pair:
         return failed(hop, self.fault(cause, message, fix, on, *evidence, node=node))
 
     def restart(self, endpoint: TraceEndpoint) -> tuple[str, str]:
-        """Returns (command that restarts the source or destination container, name of the node to run it on).
+        """Returns the command that restarts a container, and the name of the node on which to run the command.
 
-        A service's task is restarted with ``docker service update --force``, because Swarm no longer manages a
-        container after ``docker restart``. That command runs on a manager, so the node name is empty.
+        A standalone container is restarted with ``docker restart``. That would detach a task's container from Swarm's
+        control, so a task is restarted with ``docker service update --force``. Any manager can run a service update, so
+        the node name is then empty.
         """
         service = (self.evidence.source if endpoint == self.a else self.target).service
         if service is not None:
@@ -212,19 +218,27 @@ class Pair:
     def blocked(
         self, source: str, target: str, ports: tuple[str, ...], message: str, *evidence: str, arrived: bool = False
     ) -> NetworkFault:
-        """Describes swarm ports that are blocked between two nodes, with a firewall command that may open them."""
+        """Returns a problem report for swarm ports that are blocked between two nodes.
+
+        ``source`` and ``target`` are the IDs of the sending and the receiving node. Pass ``arrived=True`` if the
+        packets reached the receiving node and were dropped there. If a firewall rule is known to block the ports, the
+        report includes a command that opens the ports.
+        """
         view = self.view
         fix = open_ports(view, source, target, *ports, arrived=arrived)
         fault = self.fault(blocked_cause(ports[0]), message, fix, view.name(target), *evidence)
         return blocking_rule(view, fault, source, target, *ports)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns a known problem that makes ``address`` unreachable: an overlay interface is down or detached."""
+        """Returns a problem with an overlay network's interface that makes ``address`` unreachable, if one was found.
+
+        Such an interface is either down or detached from its bridge.
+        """
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
     def gossip_fault(self) -> NetworkFault | None:
-        """Returns the problem, if any, that keeps the source's and destination's nodes from being gossip peers."""
+        """Returns the problem, if any, that prevents gossip between the two nodes of the tested connection."""
         return self.known_fault(FaultCause.GOSSIP_BLOCKED, FaultCause.NODE_ADDRESS)
 
     def known_fault(self, *causes: FaultCause) -> NetworkFault | None:

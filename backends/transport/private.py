@@ -1,4 +1,4 @@
-"""Directories for unix sockets that only this user can reach."""
+"""Creates private directories for unix sockets, so that other users cannot connect to the sockets."""
 
 from __future__ import annotations
 
@@ -52,9 +52,9 @@ class PrivateDirectory:
 
 
 def sweep(base: str) -> None:
-    """Removes socket directories that killed dnet-tui processes of this user left in ``base``.
+    """Removes this user's stale socket directories from ``base``. They stay behind when dnet-tui is killed.
 
-    A directory is removed only if nothing listens on its sockets and it is at least a minute old.
+    A directory is removed only if it is at least a minute old and nothing listens on its sockets.
     """
     with contextlib.suppress(OSError), os.scandir(base) as entries:
         for entry in entries:

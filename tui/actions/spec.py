@@ -33,9 +33,10 @@ class Ui(Protocol):
         """Whether the UI shows a recorded past state of the cluster instead of the live one."""
 
     def resolve_time(self, text: str) -> float | None:
-        """Parses a time to replay, such as ``03:12`` or ``10m``, into seconds since the epoch.
+        """Parses the time at which the user wants to see the cluster's recorded state, such as ``03:12`` or ``10m``.
 
-        Returns ``None`` if the text asks for the live cluster, as ``now`` does. Raises ``ValueError`` on bad input.
+        Returns seconds since the epoch. Returns ``None`` for a text that means the live cluster, such as ``"now"``.
+        Raises ``ValueError`` on bad input.
         """
 
     @property
@@ -46,7 +47,7 @@ class Ui(Protocol):
         """Whether the detail pane has the focus."""
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        """Navigates to a view or page; with ``replace``, without adding an entry to the history."""
+        """Navigates to a view or page. With ``replace=True``, no entry is added to the navigation history."""
 
     def back(self) -> None:
         """Navigates up one level, leaving the current filter, drill-down or page."""
@@ -67,29 +68,39 @@ class Ui(Protocol):
         """
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
-        """Opens a shell or runs a command in a container or on a node, either on the full screen or in a pane.
+        """Opens a shell or runs a command, either on the full screen or in a pane.
 
-        For a service, it first loads the replicas, and lets the user choose if there are several. With ``one_off``, the
-        command runs in a temporary copy of the service instead.
+        ``key`` identifies where to run it, such as a container, node or service. If a service has several replicas, the
+        user chooses one. With ``one_off=True``, a temporary copy of the service is used instead of a replica.
         """
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
-        """Asks the user which container to run ``request`` in. ``choice`` lists the candidates, best first."""
+        """Asks the user to pick the container in which to run a shell or command.
+
+        The argument ``choice`` holds the candidate containers, best first.
+        """
 
     def edit_command(self, text: str, *, refused: str = "") -> None:
-        """Opens the ``:`` command prompt, prefilled with ``text``. ``refused`` says why that text was rejected."""
+        """Opens the ``:`` command prompt, prefilled with ``text``.
+
+        If the text is a command that was just rejected, pass the error message as ``refused``.
+        """
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Runs the docker commands in ``lines``, asking for confirmation if needed. ``dry`` only previews them.
+        """Runs the docker commands in ``lines``, asking for confirmation if needed.
 
-        Pass the objects that the user selected as ``targets``, so that a new object with the same name is not changed
-        by mistake. ``typed`` is put back in the ``:`` prompt if a command is rejected.
+        ``targets`` identifies the objects that the user selected. The commands contain only names, so without
+        ``targets`` they could change a newer object that has the same name.
+
+        ``typed`` is the user's original input, which is put back in the ``:`` prompt if a command is rejected. With
+        ``dry=True``, the commands are only previewed.
         """
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        """Opens the dialog named ``what``, such as ``scale``, for the objects ``keys``.
+        """Opens a dialog by name. Raises ``LookupError`` if there is no such dialog.
 
-        Raises ``LookupError`` if there is no such dialog.
+        ``what`` is the dialog's name, such as ``scale``. ``keys`` identifies the Docker objects that the dialog acts
+        on. ``label`` is an extra argument that some dialogs take, such as the registry for ``login``.
         """
 
     def is_edit_form(self, name: str) -> bool:
@@ -99,10 +110,9 @@ class Ui(Protocol):
         """Focuses the filter of the current list."""
 
     def call(self, name: str, *arguments: str) -> None:
-        """Calls the handler ``name``, such as ``quit``, on the open dialog, the current page or the cluster's main
-        view.
+        """Calls a UI handler by name, such as ``quit``. Raises ``LookupError`` if the name is unknown.
 
-        Raises ``LookupError`` if ``name`` is unknown.
+        The handler may belong to the open dialog, the current page or the cluster's main view.
         """
 
 

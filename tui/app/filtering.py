@@ -72,13 +72,13 @@ class FilterInput:
             self._workspace.redraw_footer()
 
     def cancel(self) -> None:
-        """Closes the input and clears the filter."""
+        """Closes the filter input and clears the page's filter."""
         if self._edit is not None:
             self._edit = LineEdit("")
             self.end()
 
     def key(self, event: events.Key) -> bool:
-        """Handles a key. Returns ``False`` if the input is not active."""
+        """Handles a key press in the filter input. Returns ``False`` if the filter input is not open."""
         if self._edit is None:
             return False
         match event.key:
@@ -102,7 +102,8 @@ class FilterInput:
     def paste(self, text: str) -> bool:
         """Inserts pasted text into the filter. Returns ``False`` if the filter is not being edited.
 
-        A trailing newline counts as ``enter``, because typing over a slow connection can look like a paste.
+        A trailing newline counts as pressing ``enter``. Over a slow connection, typed keys can arrive together and look
+        like a paste, including the final ``enter``.
         """
         if self._edit is None:
             return False

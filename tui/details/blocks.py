@@ -34,9 +34,10 @@ def text_cells(width: int) -> int:
 
 
 def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = ()) -> Line:
-    """Draws the horizontal line with the titles of side-by-side blocks: ``── Swarm ───┬── Nodes ─── 8 ──``.
+    """Draws the title line for a row of side-by-side page sections: ``── Swarm ───┬── Nodes ─── 8 ──``.
 
-    ``above`` lists the x positions where the vertical dividers of the blocks above meet this line.
+    The argument ``above`` holds the x positions of the vertical dividers in the previous row of sections. A junction
+    such as ``┴`` is drawn at each position.
     """
     total = sum(widths) + len(widths) - 1
     cells: list[tuple[str, str]] = [("─", "line")] * total
@@ -92,12 +93,13 @@ def share(cells: int, parts: Sequence[int]) -> tuple[int, ...]:
 def side_by_side(
     blocks: Sequence[Block], widths: Sequence[int], height: int = 0, above: Sequence[int] = ()
 ) -> list[Line]:
-    """Renders ``blocks`` side by side, under a horizontal line that shows their titles.
+    """Renders page sections (``blocks``) side by side, under a horizontal line that shows their titles.
 
-    The result has exactly ``height`` rows; by default, as many as the tallest block needs. A block that is too tall is
-    cut off, and its last row says how many rows are hidden.
+    The result has exactly ``height`` lines. By default, the height fits the tallest section. A section that is too tall
+    is cut off, and its last line says how many lines are hidden.
 
-    ``above`` lists the x positions where vertical dividers from the blocks above join the horizontal line.
+    The argument ``above`` holds the x positions of the vertical dividers in the previous row of sections. A junction
+    such as ``┴`` is drawn in the title line at each position.
     """
     height = height or max(len(block.rows) for block in blocks) + 1
     out = [rule(blocks, widths, above)]
@@ -128,9 +130,10 @@ def clip_rows(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Bloc
 
 
 def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:
-    """Packs ``items`` side by side into at most ``rows`` rows, each ``cells`` columns wide.
+    """Packs ``items`` side by side, and starts a new line whenever a line is full.
 
-    If some items do not fit, the last row ends with their count, such as ``4 more``.
+    ``cells`` is the line width in terminal columns. ``rows`` is the maximum number of lines. If some items do not fit,
+    the last line ends with their count, such as ``4 more``.
     """
     out: list[list[Line]] = [[]]
     for index, item in enumerate(items):

@@ -108,10 +108,9 @@ def _resolver_note(servers: Sequence[str]) -> Span:
 
 
 def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders a table of the tasks behind a service's DNS name.
+    """Renders a table of the tasks behind a service's DNS name, with one row per task.
 
-    There is one row per task. It shows which nodes can reach the task, and which have the task in their IPVS load
-    balancer.
+    Each row shows which nodes can reach the task, and whether each node has the task in its IPVS load balancer.
     """
     sheet, view = Sheet(ctx, cells), names.view
     for entry in balanced:
@@ -156,8 +155,8 @@ def _cell(state: str) -> Line:
 def _summary_cell(states: Sequence[str], nodes: Sequence[str]) -> Line:
     """Summarises which nodes can reach a task, such as ``✓ all 12 nodes``.
 
-    ``states`` has the test result for each of ``nodes``. If some are not OK, shows the worst result and the nodes that
-    had it.
+    ``states`` holds one test result per node, in the order of ``nodes``. If any result is not OK, the summary shows the
+    worst result and names the nodes with that result.
     """
     nodes_by_state = defaultdict[str, list[str]](list)
     for state, node in zip(states, nodes, strict=True):

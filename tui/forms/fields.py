@@ -233,7 +233,7 @@ def _flags(spec: FormSpec) -> Iterator[Field]:
 
 
 def _label_from_name(name: str) -> str:
-    """Turns ``stop-grace-period`` into ``Stop grace period``."""
+    """Converts a flag or argument name to a field label: ``stop-grace-period`` becomes ``Stop grace period``."""
     text = " ".join(_ACRONYMS.get(word, word) for word in name.lower().split("-"))
     return text[:1].upper() + text[1:]
 

@@ -18,7 +18,7 @@ _MARKS = {"added": ("+", "ok"), "removed": ("-", "err"), "changed": ("~", "chg")
 
 
 def count_changes(comparison: StateComparison) -> str:
-    """Returns a text such as ``2 added, 1 changed``."""
+    """Summarises how many objects were added, removed or changed, such as ``2 added, 1 changed``."""
     counts = {change: sum(row.change == change for row in comparison.differences) for change in _MARKS}
     return ", ".join(f"{count:,} {change}" for change, count in counts.items() if count)
 
@@ -67,6 +67,9 @@ def _field_line(change: ChangedField) -> Line:
 
 
 def _unknown_text(part: NotCompared, is_file: bool) -> str:
-    why = "not recorded then" if part.side == "before" else "not recorded at the end" if is_file else "not loaded now"
+    if part.side == "before":
+        why = "not recorded at the earlier time"
+    else:
+        why = "not recorded at the end of the file" if is_file else "not loaded now"
     what = "local networks" if part.kind is Kind.NETWORK else "containers"
     return f"{what} on {listing(part.nodes)}: {why}" if part.nodes else why

@@ -29,7 +29,7 @@ class Counts(Struct, frozen=True):
 class Tally(Struct):
     """Counts the nodes and services that are failing, degraded or changing.
 
-    The counts are cached until a node or a service's health changes.
+    The counts are cached. They are recomputed when any node changes, or when the health of any service changes.
     """
 
     _inputs: tuple[object, object] = (None, None)

@@ -14,7 +14,7 @@ _YES: Option = (
     "--yes",
     "",
     "",
-    "when dnet-tui runs in a container: continue even if your configuration is not mounted",
+    "in a container that lacks your dnet-tui configuration: continue without its safeguards, such as readonly",
 )
 #: Default ``--timeout`` if dnet-tui may start its relay service to reach nodes without SSH. It is longer than usual,
 #: because SSH must fail first, and a node may have to pull an image.
@@ -64,7 +64,7 @@ _CONFIRMING: tuple[Option, ...] = (
         "--confirm",
         "",
         "NAME",
-        "the confirmation word, usually the object's name; required for risky changes in production, "
+        "the word that dnet-tui asks you to type, usually the object's name; required for risky changes in production, "
         "or if quorum would be lost",
     ),
     _WITHOUT_JOURNAL,
@@ -212,7 +212,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
 #: Options that may be needed along with ``--via-swarm``. Commands that make changes have their own help for them.
 _FOR_LINK: tuple[Option, ...] = (
     ("--confirm", "", "NAME", "the context's name; required for --via-swarm in a context marked production"),
-    ("--without-journal", "", "", "start the relay service even if dnet-tui cannot record it in its journal"),
+    ("--without-journal", "", "", "allow --via-swarm even if dnet-tui cannot record its use in the journal"),
 )
 OPTIONS |= {
     command: (*rows, *(row for row in _FOR_LINK if row[0] not in {own[0] for own in rows}))
@@ -337,7 +337,8 @@ _NOTES = {
         "CRITICAL shop_worker 1/4, observe_loki 0/1\nCHECK is replicas, updates, nodes, quorum, certificate, "
         "networks, ports, health, disk or load; by default,\nall are run. A service with no running replica is "
         "critical. Other nodes are queried over SSH for their\ncontainers, disks and load; if SSH fails, those "
-        "checks are skipped for that node. If you named one of those\nchecks, the result is UNKNOWN.\n"
+        "checks are skipped for that node. If SSH fails and you named\nhealth, disk or load as a CHECK, the result is "
+        "UNKNOWN.\n"
         "Exit code: 0 ok, 1 warning, 2 critical, 3 unknown (no response, or a usage error).\n"
     ),
     "flows": (
@@ -355,7 +356,7 @@ _NOTES = {
     ),
     "firewall": (
         "Prints commands to run as root on each node; changes nothing. Swarm's ports are opened only to the other\n"
-        "nodes, and published ports to everyone. Detecting a node's firewall needs root there, as for doctor.\n"
+        "nodes, and published ports to everyone. Detecting a node's firewall needs root on that node.\n"
         "Exit code: 0 success, 1 no response, 2 usage, 3 a node's address or type of firewall is unknown.\n"
     ),
     "capture": (

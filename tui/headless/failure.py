@@ -13,8 +13,8 @@ from tui.options import STACK_COMMANDS, StartOptions, log_path
 def report_failure(command: str, args: list[str], text: str, code: int) -> int:
     """Prints why a command failed and returns the exit code.
 
-    For ``dnet-tui check``, prints a Nagios-style ``UNKNOWN`` status to stdout and returns 3. Monitoring systems read
-    that line, and would mistake exit code 1 or 2 for the result of a check.
+    For ``dnet-tui check``, prints a Nagios-style ``UNKNOWN`` status to stdout and returns 3. A monitoring system would
+    take exit code 1 or 2 to mean that the cluster is in a warning or critical state.
     """
     if command == "check":
         try:
@@ -29,9 +29,9 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
 
 
 def record_error(command: str, text: str, *, as_json: bool) -> None:
-    """Prints the error ``text`` as a JSON object, if a stack command such as ``deploy`` was run with ``--json``.
+    """Prints an error message as a JSON object, if a stack command such as ``deploy`` was run with ``--json``.
 
-    Used when the command fails before the engine returns a result, so that a script still gets JSON to parse.
+    This gives a script JSON to parse even if the command fails before the engine returns a result.
     """
     if as_json and command in STACK_COMMANDS and sys.stdout:
         from tui.headless import plain

@@ -35,17 +35,20 @@ class Outages:
         self._lost: set[object] = set()
 
     def lost(self, feed: object, why: object) -> None:
-        """Records that ``feed``, the reader of one log stream, lost its connection.
+        """Adds a "connection lost" note to the log view, because a log stream was disconnected.
 
-        Adds a "connection lost" note to the log. If several streams are disconnected at the same time, the note is
-        added only once.
+        ``feed`` is the stream's reader. If several streams are disconnected at the same time, the note is added only
+        once.
         """
         if not self._lost:
             self._buffer.add_note(f"▲ connection lost: {why}", "warn")
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """Records that a log stream is no longer waiting to reconnect."""
+        """Records that a log stream has either reconnected or ended.
+
+        Adds a "reconnected" note to the log view if this was the last disconnected stream.
+        """
         if feed in self._lost:
             self._lost.discard(feed)
             if not self._lost:
@@ -65,7 +68,10 @@ class Outages:
         self._direct.discard(node_id)
 
     def mark_readable(self, node_id: str, *, direct: bool = False) -> None:
-        """Records that a node's log lines are arriving: via the manager or, if ``direct``, from its own engine."""
+        """Records that a node's log lines are arriving.
+
+        Pass ``direct=True`` if the lines come from the node's engine instead of through the manager.
+        """
         gap = self.missing.pop(node_id, None)
         name = self._name(node_id)
         if gap is not None:

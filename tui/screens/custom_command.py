@@ -20,11 +20,14 @@ RUN_AND_WAIT = (
 
 
 class TerminalUi(PageUi, Suspendable, Protocol):
-    """The app's interface for code that suspends the UI to run another program, such as an editor, in the terminal."""
+    """The app's interface for suspending the UI, so that another program, such as an editor, can use the terminal."""
 
 
 async def run_custom_command(ui: TerminalUi, key: Key, name: str) -> None:
-    """Runs the custom command ``name`` on an object, after confirmation if the command's configuration requires it."""
+    """Runs a user-defined command from the config file on the Docker object that ``key`` identifies.
+
+    Asks for confirmation first if the command is configured with ``ask``.
+    """
     action = ui.keymap.by_id(f"own.{name}")
     command = action.run if action is not None else None
     if not isinstance(command, CustomCommand):

@@ -63,7 +63,7 @@ class ReachDialog(ConfirmDialog):
 
     def buttons(self) -> Sequence[Button]:
         _, connect = super().buttons()
-        decline = Button("Continue without" if self._optional else "Cancel", "cancel")
+        decline = Button("Skip these nodes" if self._optional else "Cancel", "cancel")
         return (decline, *((connect,) if self._choices.servable else ()), Button("Use SSH", "ssh"))
 
     def keys(self) -> Sequence[tuple[str, str]]:

@@ -98,7 +98,7 @@ class TableLayout:
     # Size and rows
 
     def resize(self, width: int, height: int, wide: bool) -> None:
-        """Sets the table's size. ``wide`` is whether to show the extra columns that are normally hidden."""
+        """Sets the table's size. With ``wide=True``, the table also shows the columns that are normally hidden."""
         if (width, wide) != (self.width, self._wide):
             self._blocks.clear()
             self._under.clear()
@@ -109,11 +109,10 @@ class TableLayout:
         self.reveal()
 
     def anchor(self) -> tuple[Key | None, int]:
-        """Returns the key and screen line of a row that should stay in place during an update, so the view does not
-        jump.
+        """Chooses a row to keep in place during an update, so that the table does not jump.
 
-        This is the selected row if it is visible, or else the top row. The key is ``None`` if the table should stay
-        scrolled to the top.
+        Returns (row key, screen line). The selected row is chosen if it is visible. Otherwise, the top visible row is
+        chosen. The key is ``None`` if the table should stay scrolled to the top.
         """
         model, scroll = self.model, self.scroll
         if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):
@@ -189,7 +188,7 @@ class TableLayout:
         self.scroll.clamp(self.row_lines.lines)
 
     def _placeholder_lines(self) -> tuple[Line, ...]:
-        """Returns a line such as ``web no longer exists``, shown in place of the selected row after it disappears."""
+        """Returns a placeholder line, such as ``web no longer exists``, if the selected row has left the table."""
         lost = self.model.lost
         if lost is None:
             self.lost = ""
@@ -302,7 +301,8 @@ class TableLayout:
     def _fit_columns(self, clock: float) -> bool:
         """Resizes the columns to fit their content, and returns whether the column layout changed.
 
-        Does nothing until ``clock`` reaches the time set for the next measurement.
+        ``clock`` is the current time. To limit how often the content is measured, calls before ``self._measure_at`` do
+        nothing.
         """
         model = self.model
         if clock < self._measure_at or model.ctx is None:
@@ -326,7 +326,8 @@ class TableLayout:
     def tick(self, now: float, measured: RenderContext | None = None) -> bool:
         """Re-renders the visible rows so that ages, such as ``5m``, stay current. Returns whether any row changed.
 
-        To update metrics such as CPU usage instead, pass a render context with the new metrics as ``measured``.
+        ``measured`` is an optional render context with new metrics, such as CPU usage. If it is given, the rows'
+        metrics are updated instead of their ages.
         """
         model = self.model
         if model.ctx is None:
@@ -359,7 +360,10 @@ class TableLayout:
         return differs or taller
 
     def expire_highlights(self, clock: float) -> float | None:
-        """Stops highlighting cells that changed a while ago. Returns when the next highlight expires, if any."""
+        """Removes the expired highlights from recently changed cells.
+
+        Returns the time at which the next highlight expires, or ``None`` if no highlights remain.
+        """
         for key in [key for key, (_, until) in self._highlights.items() if until <= clock]:
             del self._highlights[key]
         return min((until for _, until in self._highlights.values()), default=None)

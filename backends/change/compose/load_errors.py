@@ -74,8 +74,8 @@ _FIXES = {
 def compose_warnings(messages: str) -> Iterator[str]:
     """Yields the warnings in the stderr of ``docker compose config``.
 
-    Skips warnings about unset variables, which dnet-tui reports itself with a line number, and warnings that do not
-    matter for a stack, such as that ``version`` is obsolete.
+    Warnings about unset variables are skipped, because dnet-tui reports those variables itself, with a line number.
+    Warnings that do not matter for a stack are skipped too, such as "``version`` is obsolete".
     """
     for level, text in dict.fromkeys(_LOG_LINE.findall(messages)):
         if level == "warning" and not re.search(r"variable is not set|obsolete|external\.name|YAML 1\.2", text):
@@ -262,7 +262,7 @@ def _is_quoted(place: _Place, text: str) -> bool:
 
 
 def _by_value(text: str, documents: Sequence[YamlSource]) -> Iterator[_Place]:
-    """Yields the YAML values that a Compose error message may refer to, by searching for the value that it quotes.
+    """Searches the Compose files for the value that the error message ``text`` quotes, and yields each match.
 
     Used for messages that do not name a key, such as ``invalid containerPort: 8o``.
     """

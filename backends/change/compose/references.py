@@ -47,9 +47,10 @@ def check_profiles(profiles: Sequence[str], model: Mapping[str, Any], written: K
 
 
 def _referenced(service: Mapping[str, Any], kind: str) -> Iterator[tuple[str | int, str]]:
-    """Yields the networks, volumes, secrets or configs (``kind``) that a Compose service uses.
+    """Yields the resources of one type that a Compose service uses.
 
-    Each item is (key or list index in the service's definition, name of the resource).
+    ``kind`` is the type: ``networks``, ``volumes``, ``secrets`` or ``configs``. Each result is a (position, resource
+    name) pair. The position is the key or list index under which the service lists the resource.
     """
     if kind == "networks":
         yield from ((name, name) for name in service.get(kind, ()))
@@ -94,11 +95,12 @@ def drop_unused_resources(model: dict[str, Any], inactive: Sequence[str], writte
 
 
 def resolve_dependencies(model: dict[str, Any], inactive: Sequence[str], written: KeyLocator) -> list[FileNote]:
-    """Removes ``depends_on`` entries that name a missing or inactive service or form a cycle, and returns a note for
-    each.
+    """Removes invalid ``depends_on`` entries from a Compose project, and returns a note about each removed entry.
 
-    If such an entry is required and uses the long (mapping) syntax, raises ``BadCommand`` instead. The short (list)
-    syntax is never an error, because ``docker stack deploy`` accepts and ignores it.
+    An entry is invalid if it names a missing service, names a service whose profile is inactive, or forms a cycle.
+
+    An invalid entry in the long (mapping) syntax raises ``BadCommand`` instead, unless it has ``required: false``. The
+    short (list) syntax is never an error, because ``docker stack deploy`` accepts and ignores it.
     """
     services, notes = model["services"], list[FileNote]()
 

@@ -42,9 +42,10 @@ def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
 
 
 def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -> Iterator[str]:
-    """Yields a note for each service that owns some of the containers in ``targets``.
+    """Yields notes that tell the user which containers in ``targets`` are Swarm tasks, one note per service.
 
-    ``effect`` is the text after the colon in a note such as ``web.1 is a task of web: the swarm starts a replacement.``
+    ``effect`` describes what the docker command means for a task, and ends each note. An example of a note is ``web.1
+    is a task of web: the swarm starts a replacement.``
     """
     for service in sorted({container.service_name for container in targets if container.service_name}):
         names = [container.name for container in targets if container.service_name == service]
@@ -61,8 +62,8 @@ def action_planner(
 ) -> Callable[[MultiTargetRequest, Snapshot, Compiled | None], PlanSummary]:
     """Returns a function that describes to the user what a container command such as ``docker stop`` will do.
 
-    ``effect`` is the text that follows a container's name, such as "stays stopped until you start it". ``task_effect``
-    is used instead for a container that belongs to a Swarm task.
+    The description is a container's name followed by ``effect``, such as "stays stopped until you start it". If the
+    container belongs to a Swarm task, ``task_effect`` replaces ``effect``.
     """
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -136,7 +137,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
     orphaned = [
         m.destination for c in targets if c.service_id for m in c.mounts if m.name in names and is_generated(m.name)
     ]
-    notes = (f"The next task gets a new, empty volume at {listing(orphaned)}.",) if orphaned else ()
+    notes = (f"A replacement task gets a new, empty volume at {listing(orphaned)}.",) if orphaned else ()
     return PlanSummary(title("Remove container", request.names, snapshot), tuple(lines), cautions=notes, facts=facts)
 
 
@@ -144,7 +145,7 @@ def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | No
     container = find_container(snapshot, request.name)
     lines = (f"{request.name} is renamed to {request.new_name}, on its networks too; nothing restarts.",)
     service = container.service_name if container is not None else ""
-    notes = (f"It is a task of {service}: the next task gets a generated name again.",) if service else ()
+    notes = (f"It is a task of {service}: a replacement task gets a generated name again.",) if service else ()
     return PlanSummary(f"Rename {request.name} to {request.new_name}", lines, cautions=notes)
 
 
@@ -160,7 +161,7 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
         if before != after
     ]
     targets = found(find_container, names, snapshot)
-    notes = [*_task_notes(targets, "the next task gets the service's limits again", snapshot)]
+    notes = [*_task_notes(targets, "a replacement task gets the service's limits again", snapshot)]
     lines.append(f"The limits apply to {listing(names)} immediately; nothing restarts.")
     return PlanSummary(title("Update limits of", names, snapshot), tuple(lines), cautions=tuple(notes))
 

@@ -1,8 +1,8 @@
 """Defines the flags of ``docker run`` and ``docker create``.
 
-Forms and generated command lines list the flags in this order. Names, help, types and API versions come from docker/cli
-29 (``cli/command/container/opts.go``). dnet-tui always runs containers detached, so it ignores flags for attaching a
-terminal, such as ``--sig-proxy``.
+Forms and generated command lines list the flags in the same order as this file. Names, help, types and API versions
+come from docker/cli 29 (``cli/command/container/opts.go``). dnet-tui always runs containers detached, so it ignores
+flags for attaching a terminal, such as ``--sig-proxy``.
 """
 
 from __future__ import annotations

@@ -33,10 +33,9 @@ def next_name(name: str, taken: Container[str]) -> str:
 
 
 def references(spec: Spec, noun: str, name: str) -> list[dict[str, Any]]:
-    """Returns the entries of a service spec that mount the named config or secret as a file, each with its path, owner
-    and mode.
+    """Returns the entries of a service spec that mount a given config or secret as a file.
 
-    ``noun`` is ``config`` or ``secret``.
+    ``noun`` is ``config`` or ``secret``. Each entry includes the file's path, owner and mode.
     """
     part = CONFIGS if noun == "config" else SECRETS
     entries = nested(spec, *CONTAINER, f"{noun.capitalize()}s") or ()

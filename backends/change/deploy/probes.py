@@ -1,5 +1,6 @@
-"""Checks before a deploy whether nodes have the required images and bind mount sources, and why an image cannot be
-pulled. It changes nothing.
+"""Read-only checks that run before a stack is deployed.
+
+They find out whether the nodes have the required images and bind mount sources, and whether the images can be pulled.
 """
 
 from __future__ import annotations
@@ -53,9 +54,10 @@ class RegistryResult(Enum):
 
 
 async def query_nodes(needs: Mapping[str, Collection[Need]], inspector: Inspector) -> NodeResults:
-    """Checks concurrently whether each node has the images and bind mount sources that ``needs`` lists for it.
+    """Checks concurrently whether the nodes have the required images and bind mount sources.
 
-    Results that do not arrive within ``NODE_TIMEOUT`` are omitted.
+    ``needs`` maps each node's ID to the images and paths to check on that node. Results that do not arrive within
+    ``NODE_TIMEOUT`` are omitted.
     """
     results: dict[tuple[str, Need], bool] = {}
 
@@ -75,9 +77,9 @@ async def query_nodes(needs: Mapping[str, Collection[Need]], inspector: Inspecto
 
 
 async def _has(node_id: str, need: Need, inspector: Inspector) -> bool | None:
-    """Returns whether a node has the image or bind mount source ``need``, or ``None`` if the response is inconclusive.
+    """Returns whether a node has a required image or bind mount source.
 
-    Raises ``BackendError`` if the node's engine does not respond.
+    Returns ``None`` if the engine's response is inconclusive. Raises ``BackendError`` if the engine does not respond.
     """
     try:
         if need.kind == "image":
@@ -97,9 +99,9 @@ async def _has(node_id: str, need: Need, inspector: Inspector) -> bool | None:
 async def query_registry(image: str, engine: Lookup, sends_login: bool) -> RegistryResult:
     """Asks an image's registry whether the nodes will be able to pull the image.
 
-    ``sends_login`` says whether the deploy passes the user's registry credentials to the nodes
-    (``--with-registry-auth``). If it does not and anonymous access is denied, the credentials are tried too, to see
-    whether that flag would help.
+    Pass ``sends_login=True`` if the deploy uses ``--with-registry-auth``. The query then uses the user's registry
+    credentials. Otherwise, the query is anonymous. A denied anonymous query is repeated with the credentials, to see
+    whether ``--with-registry-auth`` would help.
     """
     result = RegistryResult.DENIED if sends_login else await _lookup(image, engine, ANONYMOUS)
     if result is not RegistryResult.DENIED:

@@ -96,9 +96,9 @@ def _assign_to_subnets(configs: dict[str, Spec], values: Sequence[str], key: str
 
 
 def _within(inner: str, subnet: str) -> bool:
-    """Returns whether the IP address ``inner`` is in ``subnet``. Raises ``BadCommand`` for invalid input.
+    """Returns whether an IP address is in ``subnet``. Raises ``BadCommand`` for invalid CIDR notation.
 
-    ``inner`` may be in CIDR form; its prefix length is ignored.
+    ``inner`` is the address. It may have a prefix length, which is ignored.
     """
     network = read_subnet(subnet) if subnet == subnet.strip() else None
     if network is None:

@@ -63,8 +63,8 @@ def _vacated(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts the effects of running ``docker swarm leave`` on the connected node.
 
-    ``task_containers`` are the containers of that node's Swarm tasks. They are passed in because a worker cannot list
-    tasks.
+    ``task_containers`` are the containers of that node's Swarm tasks. They cannot be derived from the tasks in
+    ``snapshot``, because a worker's engine cannot list tasks.
     """
     name, node = snapshot.node_name(snapshot.node_id), snapshot.nodes.get(snapshot.node_id)
     yield PredictedEffect(Action.LEAVE, "swarm", node=name)

@@ -25,7 +25,7 @@ _NOT_COMPARED = frozenset({"Data", "SecretID", "ConfigID"})
 def digest(spec: object) -> str:
     """Returns a 32-bit hash of a spec, used to detect changes.
 
-    The hash is deliberately short, so that it does not reveal the spec's content.
+    The hash is deliberately short. Many different specs share each hash, so it does not reveal a spec's content.
     """
     return blake2b(json.dumps(spec, sort_keys=True).encode(), digest_size=4).hexdigest()
 
@@ -48,10 +48,10 @@ def fingerprint(collection: str, value: Json, api_version: str = "") -> str:
 
 
 def _comparable(value: Any, key: str = "") -> Any:
-    """Normalizes a spec, so that the one we sent can be compared with the one the engine stored.
+    """Normalizes a spec, so that the spec in a request can be compared with the spec that the engine stored.
 
-    Drops zero values and sorts lists. Also drops each network's ``Target``, because the engine replaces names there
-    with IDs.
+    Drops zero values and sorts lists. Also drops each network's ``Target`` field, because the engine replaces the
+    network's name in that field with its ID.
     """
     if isinstance(value, list):
         return sorted(json.dumps(_comparable(item, key), sort_keys=True) for item in value)
@@ -63,9 +63,10 @@ def _comparable(value: Any, key: str = "") -> Any:
 
 
 def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
-    """Returns a fingerprint of the image or volume ``name``, to detect later whether it has been replaced.
+    """Returns a fingerprint of an image or volume, as of the time when a command is planned.
 
-    Compare it with the result of ``inspected_identity``.
+    ``collection`` is ``images`` or ``volumes``. If ``inspected_identity`` later returns a different fingerprint, the
+    image or volume has been replaced.
     """
     if collection == "images":
         return ImageStore(snapshot).resolve(name)[0]
@@ -74,10 +75,11 @@ def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
 
 
 def inspected_identity(collection: str, inspected: Json) -> str:
-    """Returns a value that identifies a volume or image, given its inspect response.
+    """Returns a fingerprint of an image or volume, given its inspect response.
 
-    For an image, this is its ID. A volume has no ID, so a hash of its creation time and settings is used. The caller
-    can thus tell whether the object was replaced by another of the same name after the command was planned.
+    An image's fingerprint is its ID. A volume has no ID, so its fingerprint is a hash of its creation time and
+    settings. If the result differs from that of ``planned_identity``, the name now belongs to a different image or
+    volume.
     """
     body = as_object(inspected)
     if collection != "volumes" or not body:

@@ -1,8 +1,7 @@
-"""Defines the flags of ``docker service create`` and ``docker service update``. Forms and generated command lines list
-the flags in this order.
+"""Defines the flags of ``docker service create`` and ``docker service update``.
 
-Each flag is declared once for both commands. Names, help, types and API versions are those of docker/cli 28.2
-(``cli/command/service/opts.go``).
+Each flag is declared once for both commands. Forms and generated command lines list the flags in the same order as this
+file. Names, help, types and API versions are those of docker/cli 28.2 (``cli/command/service/opts.go``).
 """
 
 from __future__ import annotations
@@ -102,10 +101,11 @@ def _resource(name: str, type: ValueType, path: Path, help: str, **more: Any) ->
 
 
 def _policy(path: Path, defaults: dict[str, Any], kept: tuple[str, ...], *flags: Flag) -> _Declared:
-    """Declares a group of flags that set the fields of one object in the service spec. For example, the ``--restart-*``
-    flags set the fields of ``RestartPolicy``.
+    """Declares a group of flags that set the fields of one nested object in the service spec.
 
-    The fields named in ``kept`` are sent to Docker even when they are zero.
+    For example, the ``--restart-*`` flags set the fields of ``RestartPolicy``. ``path`` is the object's location in the
+    spec. ``defaults`` holds the object's initial field values. ``kept`` lists the fields that are sent to Docker even
+    when they are zero.
     """
     keys = {flag.name: "".join(map(str.capitalize, flag.name.split("-")[1:])) for flag in flags}
     part = Policy(path, defaults, {flag.name: (keys[flag.name], flag.type.show) for flag in flags}, kept)

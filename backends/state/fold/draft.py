@@ -82,7 +82,8 @@ def writable(source: Mapping[K, V]) -> dict[K, V]:
 class SnapshotDraft:
     """Collects changes to the known cluster state, and builds the next immutable ``Snapshot`` from them.
 
-    Also collects the events that those changes produce, and which objects must be fetched again from the engine.
+    ``events`` collects the events that the changes produce. ``dirty`` collects the objects that must be fetched again
+    from the engine.
     """
 
     def __init__(self, base: Snapshot) -> None:
@@ -116,7 +117,10 @@ class SnapshotDraft:
         return self.all(kind).get(id)
 
     def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns the IDs of a node's objects. May include extra IDs, which the caller must filter out."""
+        """Returns the IDs of the objects of one kind, such as containers, that may be on a node.
+
+        The result can include objects that were removed or are on other nodes. The caller must filter those out.
+        """
         return self._written[kind].union(_BY_NODE[kind].ids(self.base, node_id))
 
     @property
@@ -140,15 +144,19 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns the time of the latest event or response about one specific object; ``None`` if there was none.
+        """Returns the time of the latest event or API response about one specific object, or ``None`` if unknown.
 
-        API responses older than this time must not overwrite the object. A response that lists all objects of a kind
-        does not update this time; use ``listed`` for that.
+        An older API response must not overwrite the object. Responses that list all objects of a kind do not count
+        here; the method ``listed`` returns their time.
         """
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
-        """Returns when all objects of one kind, such as a node's containers, were last fetched."""
+        """Returns the time at which the full list of one kind of object, such as containers, was last fetched.
+
+        By default, this refers to the list on the node ``node_id``. With ``swarm=True``, it refers to the swarm-wide
+        list.
+        """
         if swarm:
             return cast("Mapping[Kind, float]", self.field("listed")).get(kind)
         return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))
@@ -208,17 +216,19 @@ class SnapshotDraft:
                 self._restack = True
 
     def own_config_changed(self, config: Config) -> None:
-        """Marks a stack as changed because one of dnet-tui's own Docker configs for it has changed.
+        """Marks the stack that ``config`` belongs to as changed.
 
-        dnet-tui uses such configs to store a stack's deploy history (revisions) and to lock the stack during a deploy.
+        ``config`` is a Docker config that dnet-tui created itself, either to store the stack's deploy history or to
+        lock the stack during a deploy.
         """
         self.changed(Key(Kind.STACK, config.stack or config.labels.get(LOCK_LABEL, "")))
         self._restack |= bool(config.stack)
 
     def mark(self, key: Key, at: float) -> None:
-        """Records that the snapshot's data for the object ``key`` was up to date at time ``at``.
+        """Records the time at which the snapshot's data about one object was known to be up to date.
 
-        This keeps a slow response to an earlier request from overwriting the object with stale data.
+        An older API response may still arrive late. The recorded time prevents that response from overwriting the
+        object.
         """
         self.touch(at)
         previous = self.reported_at(key)
@@ -244,7 +254,7 @@ class SnapshotDraft:
         self._kinds.add(kind)
 
     def touch(self, at: float) -> None:
-        """Advances the snapshot's timestamp to ``at``, unless it is already later."""
+        """Sets the snapshot's timestamp to the given time, but never moves the timestamp backwards."""
         if at > self.field("taken"):
             self.set("taken", at)
 

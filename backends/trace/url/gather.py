@@ -1,4 +1,7 @@
-"""Tests a URL: sends an HTTP request, observes how the reverse proxy forwards it, and tests each step of its path."""
+"""Tests a URL with an HTTP request.
+
+Observes how the reverse proxy forwards the request, and tests each step on the way to the backend.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +56,10 @@ _LOG_ERROR = re.compile(r"\bERR\b|\[(error|crit|alert)\]|level\W+error", re.IGNO
 
 
 def _errors(lines: Iterable[str]) -> tuple[str, ...]:
-    """Returns the error lines of a log, without colour codes and without URL query strings, which may hold tokens."""
+    """Returns the error lines of a log, without colour codes.
+
+    URL query strings are removed too, because they may contain access tokens.
+    """
     # caddy-docker-proxy logs all the sites that it removes in one line.
     parts = (part for line in lines for part in re.split(r"(?=\[ERROR\]  Removing)", line))
     plain = (re.sub(r"\x1b\[[\d;]*m|\?\S+", "", part) for part in parts)
@@ -127,8 +133,9 @@ class UrlTester:
             await asyncio.gather(*map(self._find_addresses, self._reachable))
 
     async def _find_addresses(self, node_id: str) -> None:
-        """Checks whether the URL's host resolves to an address of this node that Swarm does not know, such as its
-        public IP.
+        """Records in ``evidence.nodes`` which of the URL's IP addresses belong to a node's interfaces.
+
+        Swarm does not know all addresses of a node. For example, it may not know the node's public IP.
         """
         state = await self._cluster.inside.request(node_id, responses.NodeNetState, "node", timeout=1.0)
         evidence, interfaces = self._evidence, [one for one in state.interfaces if one.name != "lo"] if state else []
@@ -145,10 +152,11 @@ class UrlTester:
         )
 
     async def _choose_entry(self) -> None:
-        """Chooses the IP address in the swarm to send the request to, and stores it in ``evidence.entry``.
+        """Chooses the IP address in the swarm to send the test request to, and stores it in ``evidence.entry``.
 
-        Like a browser, it prefers the first of the host's addresses that accepts a connection. If the host resolves
-        only to addresses outside the swarm, it chooses a node that publishes the port.
+        The candidates are the swarm addresses that the URL's host name resolves to. If the name resolves only to
+        addresses outside the swarm, the candidates are the nodes that publish the URL's port. As in a browser, the
+        first candidate that accepts a connection is preferred.
         """
         evidence, port = self._evidence, self._evidence.url.port
         inside = [one for one in evidence.addresses if self._is_in_swarm(one)]
@@ -273,8 +281,11 @@ class UrlTester:
     def _find_backend(self, senders: Sequence[TraceEndpoint]) -> None:
         """Determines the backend service and port to which the reverse proxy forwards the request.
 
-        A packet capture of the forwarded request is the best source. Without one, the routing labels are used, or else
-        a connection that the proxy failed to open during the request.
+        These sources are used, best first:
+
+        1. A packet capture of the forwarded request.
+        2. The routing labels.
+        3. A failed connection attempt that the proxy made during the request.
         """
         evidence, snapshot = self._evidence, self._evidence.snapshot
         route, failing = evidence.route, not is_served(evidence.response)
@@ -385,9 +396,10 @@ class UrlTester:
         evidence.log = _errors(line.text for line in lines if applies(line)) + down
 
     async def _read_startup_log(self) -> None:
-        """Reads the errors at the start of the proxy's log.
+        """Reads the errors at the start of the reverse proxy's log.
 
-        A proxy logs only once, at startup, that it cannot load its certificates or set up its certificate resolver.
+        Some errors are logged only at startup, such as a failure to load certificates or to set up a certificate
+        resolver.
         """
         evidence, lines = self._evidence, list[str]()
         if evidence.sender is None or (key := self._key_of(evidence.sender)) is None:

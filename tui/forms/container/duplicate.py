@@ -16,7 +16,7 @@ from tui.forms.values import values_of
 async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Returns the values that prefill the ``docker run`` form when a container is duplicated.
 
-    Settings that only repeat the defaults of the container's image are left out.
+    A setting is left out if it equals the image's default.
     """
     container = cluster.snapshot.containers.get(scope[-1].id) if scope else None
     if container is None:

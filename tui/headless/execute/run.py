@@ -66,14 +66,17 @@ async def _confirmed(copy: OneOff, changer: Changer, args: Arguments, production
 
 
 def _show_progress(text: str) -> None:
-    """Prints progress to stderr, but only on a terminal, so that a script gets only the command's own stderr."""
+    """Prints a progress message to stderr if dnet-tui runs on a terminal.
+
+    In a script, nothing is printed, so that progress messages do not mix with the stderr of the user's command.
+    """
     if plain.can_ask():
         with contextlib.suppress(OSError):
             plain.note(text)
 
 
 async def _remove(copy: OneOff) -> None:
-    """Removes the temporary copy of the service in which the user's command ran.
+    """Removes the temporary service copy that was created to run the user's command.
 
     An error is printed instead of raised, so that dnet-tui still exits with the exit code of the user's command.
     """

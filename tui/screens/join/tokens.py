@@ -114,7 +114,10 @@ class TokensPage(OwnKeysPage, FactsPage):
         self.ui.change(command_line("docker swarm update", "--autolock=false" if on else "--autolock"), targets=())
 
     async def _fetch(self, which: str, *, copy: bool) -> None:
-        """Fetches a join token or the unlock key from the engine, and shows it or, with ``copy``, copies it."""
+        """Fetches a join token or the unlock key from the engine, and shows it.
+
+        With ``copy=True``, copies the join command or the unlock key to the clipboard instead.
+        """
         ui, ctx = self.ui, self._ctx
         path = "/swarm/unlockkey" if which == UNLOCK else "/swarm"
         try:

@@ -94,7 +94,10 @@ class FactsPage(TextPage):
 
 
 class InspectPage(FactsPage):
-    """Text page that fetches more data about its object when opened and whenever the object changes."""
+    """Text page about one Docker object, for details that are not in the cluster snapshot.
+
+    The details are fetched when the page opens, and again whenever the Docker object changes.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
