@@ -35,10 +35,9 @@ class SharedConnection(Protocol):
 
     @property
     def saturation_reason(self) -> str:
-        """A message that says why this connection has no capacity for a long-lived stream such as ``docker events``;
-        empty if it has.
+        """Why this connection has no capacity for a long-lived stream, such as ``docker events``.
 
-        The message starts in lower case, because it is inserted into a longer one.
+        Empty if there is capacity. The text starts in lower case, because it is inserted into a longer message.
         """
 
     @property
@@ -51,7 +50,8 @@ class SharedConnection(Protocol):
     def starved(self, since: float) -> bool:
         """Returns whether API requests are held up because all SSH sessions are busy.
 
-        Also returns ``True`` if a request gave up waiting for a session after ``since``, a ``time.monotonic()`` value.
+        A request that has given up waiting also counts, if it gave up later than the ``time.monotonic()`` value
+        ``since``.
         """
 
 
@@ -65,15 +65,16 @@ class TcpPipe(Protocol):
         """Sends data, waiting while the send buffer is full."""
 
     async def write_eof(self) -> None:
-        """Closes the sending direction only."""
+        """Sends EOF to the peer (TCP half-close). Data from the peer can still be read."""
 
     def close(self) -> None:
         """Closes the connection in both directions."""
 
 
 class StreamUse(enum.StrEnum):
-    """The purpose of a stream to a node. It sets the stream's priority when only a few can be open at once, as with SSH
-    sessions.
+    """The purpose of a stream to a node.
+
+    SSH allows only a few streams at once. The purpose then determines which streams take priority.
     """
 
     SHORT = "short"
@@ -96,8 +97,9 @@ class EngineStream(TcpPipe, Protocol):
     """
 
     def rest(self) -> None:
-        """Marks the connection as idle. Until ``reuse`` is called, it may be closed to free its SSH session for other
-        work.
+        """Marks the connection as idle until ``reuse`` is called.
+
+        An idle connection may be closed to free its SSH session for other work.
         """
         return None
 
@@ -146,13 +148,15 @@ class NodeLink(Protocol):
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
         """Opens a stream to the engine's API. Raises ``OSError`` or ``BackendError``.
 
-        If the connection to the node is down, this fails immediately. Call ``open`` to reconnect or to get the cause.
+        Fails immediately if the connection to the node is down. In that case, call ``open``: it either reconnects or
+        raises an error that explains the failure.
         """
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
-        """Returns an error that explains why ``capability`` is currently unavailable, or ``None`` if it is available.
+        """Checks whether this connection currently supports ``capability``, such as running commands on the node.
 
-        Call this before ``run``, ``shell`` and ``connect``. ``engine`` is the node's ``docker info`` data, if known.
+        Returns ``None`` if so, and otherwise an error that explains why not. Call this before ``run``, ``shell`` and
+        ``connect``. ``engine`` is the node's ``docker info`` data, if known.
         """
         api = "Docker TCP API" if self.endpoint.startswith("tcp:") else "Docker API"
         return not_local(engine, f"reached through the {api}, not over SSH")
@@ -169,20 +173,20 @@ class NodeLink(Protocol):
         raise Unreachable("There is no shell access to this node, only its Docker API.")
 
     async def connect(self, host: str, port: int) -> TcpPipe:
-        """Opens a TCP connection that originates on the host. Raises ``BackendError``."""
+        """Opens a TCP connection from the node to ``host:port``. Raises ``BackendError``."""
         raise Unreachable("Connections cannot be opened from this node; only its Docker API is reachable.")
 
     async def allow(self) -> None:
-        """Clears remembered login failures and cached settings, so that a retry requested by the user starts afresh."""
+        """Forgets the node's failed logins and its cached SSH settings. Called when the user retries the connection."""
         return None
 
     async def close(self) -> None:
-        """Releases whatever ``open`` set up."""
+        """Closes the connection to the node and releases its resources."""
         return None
 
 
 def not_local(engine: EngineInfo | None, why: str) -> Unreachable:
-    """Returns the error for a node whose Docker API is reachable, but on whose host dnet-tui cannot run commands."""
+    """Returns the error that says that dnet-tui cannot run commands on a node, but can only use its Docker API."""
     name = engine.name if engine is not None and engine.name else "This engine's machine"
     return Unreachable(
         f"{name} is not the machine that dnet-tui runs on: {why}.",
@@ -191,8 +195,9 @@ def not_local(engine: EngineInfo | None, why: str) -> Unreachable:
 
 
 class LinkListener(Protocol):
-    """The interface through which connections to nodes (``NodeLink``) read the cluster's state and report status
-    changes.
+    """The cluster's interface for its node connections (``NodeLink``).
+
+    A connection uses this interface to read the cluster's state and to report changes in its own status.
     """
 
     @property
@@ -212,15 +217,20 @@ class LinkProvider(Protocol):
     """A factory for one type of connection to the swarm's nodes, such as SSH. Pass providers to ``open_swarm``."""
 
     def link(self, node: Node, cluster: LinkListener) -> NodeLink | None:
-        """Returns an unopened connection to ``node``. If this returns ``None``, the next provider is tried."""
+        """Returns an unopened connection to ``node``.
+
+        Returns ``None`` if this provider has no connection for the node. The caller then tries the next
+        ``LinkProvider``.
+        """
 
     def wake(self) -> None:
-        """Retries lost connections immediately, except those whose login was refused."""
+        """Retries lost connections to nodes immediately. A connection whose login was refused is not retried."""
         return None
 
     async def aclose(self) -> None:
-        """Releases shared resources, such as a connection pool. Called after all of this provider's connections are
-        closed.
+        """Releases the resources that the node connections share, such as an SSH connection pool.
+
+        Called after all connections that this object created are closed.
         """
         return None
 
@@ -312,13 +322,13 @@ class EngineSession(ExecSession, Protocol):
     """An exec session that runs through the Docker Engine API."""
 
     async def read_stream(self) -> tuple[str, bytes]:
-        """Like ``read``, but returns the name of the stream first: ``stdout`` or ``stderr``."""
+        """Returns the next chunk of output as (stream name, data). The stream name is ``stdout`` or ``stderr``."""
 
     def disconnect(self) -> None:
-        """Drops the connection at once, which ends the command's input."""
+        """Closes this session's connection to the engine immediately. The command sees EOF on its stdin."""
 
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
-        """Registers ``listener`` to be called once, and awaited, when the session closes."""
+        """Registers ``listener`` to be called once when the session closes. An async listener is awaited."""
 
 
 class Completed(Struct, frozen=True):
@@ -366,16 +376,17 @@ class Engine(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """The SSH connection that all requests to this engine share; ``None`` for a unix socket or TCP."""
+        """The SSH connection that carries all requests to this engine. ``None`` if a unix socket or TCP is used."""
 
     @property
     def request_stats(self) -> RequestStats:
-        """Cumulative request and byte counts."""
+        """Counts of the API requests sent to this engine so far, and of the bytes received."""
 
     def report_slow(self, since: float) -> None:
-        """Extends request timeouts by the time elapsed since ``since``, a ``time.monotonic()`` value.
+        """Extends request timeouts, so that a slow connection is not mistaken for a dead one.
 
-        This keeps a slow connection from being mistaken for a dead one.
+        ``since`` is the ``time.monotonic()`` value at which the connection became slow. The time from then until now is
+        added to the timeouts.
         """
 
     async def accepts_connections(self) -> bool:
@@ -394,7 +405,10 @@ class Engine(Protocol):
         """Fetches ``GET /swarm``; raises ``NotManager`` or ``NoQuorum``."""
 
     async def list(self, kind: Kind, filters: Filters | None = None) -> Sequence[Value]:
-        """Lists all objects of one type. Services include their task counts, and stopped containers are included."""
+        """Lists all Docker objects of one type.
+
+        A container list includes stopped containers. In a service list, each service has its task counts.
+        """
 
     async def inspect(self, key: Key) -> Json:
         """Fetches an object's full JSON, like ``docker inspect``.
@@ -403,7 +417,7 @@ class Engine(Protocol):
         """
 
     async def network(self, network_id: str) -> Value:
-        """Fetches one ``Network`` with the endpoints and peers known to this engine."""
+        """Inspects one network. The returned ``Network`` includes the endpoints and peers that this engine knows."""
 
     async def call(
         self,
@@ -422,19 +436,23 @@ class Engine(Protocol):
         """
 
     def events(self, since: float | None = None) -> AbstractAsyncContextManager[AsyncIterator[Sequence[Event]]]:
-        """Streams events in batches, replaying those after ``since`` first.
+        """Streams Docker events in batches. If the time ``since`` is given, the stream starts with past events from
+        that time on.
 
-        The iterator raises ``Disconnected`` if the stream ends before the context is exited.
+        The iterator raises ``Disconnected`` if the stream ends inside the ``async with`` block.
         """
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
         """Streams the log lines of a container, task or service. The iterator stops at the end of the log."""
 
     def output(self, container_id: str) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Yields the log of a container without a TTY as unparsed (stream, data) pairs, until the container exits."""
+        """Yields a container's raw output as (stream name, data) pairs, until the container exits.
+
+        The container must not have a TTY.
+        """
 
     def stats(self, container_id: str) -> AbstractAsyncContextManager[AsyncIterator[Json]]:
-        """Streams raw stats samples, about one a second."""
+        """Streams a container's resource usage (``docker stats``) as raw JSON, about one sample per second."""
 
     def progress(
         self, path: str, headers: Mapping[str, str] | None = None
@@ -453,7 +471,8 @@ class Engine(Protocol):
     async def attach(self, container_id: str, *, kill: bool = True) -> EngineSession:
         """Attaches to a newly created container and starts it.
 
-        Closing the returned session removes the container. With ``kill=False``, it only closes the container's stdin.
+        By default, closing the returned session removes the container. With ``kill=False``, closing the session only
+        closes the container's stdin.
         """
 
     async def path_stat(self, container_id: str, path: str) -> PathStat | None:
@@ -480,11 +499,11 @@ class Engine(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Interest:
-    """The data that the current screen needs, which determines what is fetched in the background.
+    """The data that the current screen needs. This determines what is fetched in the background.
 
-    ``kinds`` are the object types, such as services, whose lists must be kept complete and up to date. ``services`` has
-    the IDs of the services whose tasks are on screen. ``networks`` has the IDs of the networks whose endpoints are on
-    screen.
+    - ``kinds``: the object types, such as services, whose lists must be kept complete and up to date.
+    - ``services``: the IDs of the services whose tasks are on screen.
+    - ``networks``: the IDs of the networks whose endpoints are on screen.
     """
 
     kinds: frozenset[Kind] = frozenset()

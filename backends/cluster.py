@@ -66,10 +66,10 @@ class EngineCluster:
         chance: Callable[[], float] = random.random,
         routes: Callable[[Cluster], RouteSource] | None = None,
     ) -> None:
-        """Creates a cluster around ``engine``.
+        """Creates a cluster that initially monitors only ``engine``.
 
-        ``chance`` returns a random number in [0, 1), used to vary retry delays. ``routes`` creates the object that
-        fetches the nodes' IP routing tables; the default is ``RouteCache``.
+        ``chance()`` returns a random number in [0, 1), which is used to vary retry delays. ``routes(cluster)`` creates
+        the object that fetches the nodes' IP routing tables; the default is ``RouteCache``.
         """
         self._clock = clock or SystemClock()
         self._chance = chance
@@ -139,7 +139,7 @@ class EngineCluster:
         return self._watchers
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
-        """Opens a shell on a node's host. This base class has no host access and always raises ``Unreachable``."""
+        """Opens a shell on a node. This base class can use only the Docker API, so it always raises ``Unreachable``."""
         raise Unreachable("There is no shell access to this node, only its Docker API.")
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
@@ -154,9 +154,9 @@ class EngineCluster:
         return False
 
     def _name_of(self, address: str) -> str:
-        """Returns the host name of an IP address outside the swarm, or the address itself if there is none.
+        """Returns the host name of an IP address outside the swarm, or the address itself if its name is unknown.
 
-        This default does no lookup. Subclasses look the name up, which may block for seconds.
+        This base class always returns the address. Subclasses look the name up, which may block for seconds.
         """
         return address
 
@@ -209,14 +209,13 @@ class EngineCluster:
         feed.start()
 
     def _make_primary(self, engine: Engine, info: EngineInfo) -> Feed | None:
-        """Fails over to another manager: ``engine`` becomes the primary engine, through which the swarm is read and
-        changed.
+        """Fails over to another manager: from now on, the swarm is read and changed through ``engine``.
 
-        The old primary engine is then monitored like any other node. No ``Engine`` object is repointed, so code that
-        holds one still talks to the same machine.
+        The previous manager is then monitored like any other node. Every ``Engine`` object stays connected to its own
+        machine.
 
-        If the new manager was being monitored through a different ``Engine`` object, returns the ``Feed`` that
-        monitored it. The caller must close that ``Feed``.
+        The new manager may already have had a ``Feed`` (its background poller) that used a different ``Engine`` object.
+        If so, that ``Feed`` is returned, and the caller must close it.
         """
         old_id, new_id, now = self.snapshot.node_id, info.swarm.node_id, self._clock.time()
         old, replaced = self._primary, self._others.pop(new_id, None)
@@ -255,9 +254,9 @@ class EngineCluster:
             feed.retry()
 
     def feed_retry(self, node_id: str) -> None:
-        """Retries the connection to another node's Docker engine now.
+        """Retries the connection to the Docker engine on the node ``node_id`` now.
 
-        For the engine that the user connected to, use ``retry`` instead.
+        Has no effect on the primary engine, through which the swarm is read. Use ``retry`` for that engine.
         """
         feed = self._others.get(node_id)
         if feed is not None:

@@ -89,7 +89,8 @@ class RelayPipe:
 class ForwardRoute:
     """How a port forward reaches a container: directly at ``address``, or through a program such as ``socat``.
 
-    ``command`` starts that program in the container, or on the container's node if ``on_node`` is set.
+    ``command`` is that program's command line. The program runs on the container's node if ``on_node`` is true, and
+    otherwise in the container.
     """
 
     description: str
@@ -118,10 +119,11 @@ class Dialer:
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the container's port can be forwarded, and describes the method, such as ``directly from its
+        """Checks that the container's port can be forwarded. Returns how it is reached, such as ``directly from its
         node``.
 
-        Does not connect to the port, because some servers accept only one client.
+        Does not connect to the port, because some servers accept only one client. ``local`` is the local port; it is
+        used only to detect that the user has swapped the two ports.
         """
         inspected, pid = await self._inspect()
         open_ports = await self._open_ports(pid)
@@ -248,7 +250,7 @@ class Dialer:
     async def _output(self, *command: str) -> str:
         """Runs a quick command in the container and returns its output.
 
-        Raises ``BackendError`` if the command cannot be run, or exceeds ``_COMMAND_TIMEOUT`` or ``_MAX_OUTPUT``.
+        Raises ``BackendError`` if the command cannot be run, takes too long or prints too much.
         """
         session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
         pipe, output = RelayPipe(session), b""
@@ -341,8 +343,8 @@ class Forwards:
     def __init__(self, cluster: Cluster, on_problem: Callable[[Forward], None] = lambda _: None) -> None:
         """Creates an empty set of port forwards.
 
-        ``on_problem`` is called when a connection through a forwarded port fails or is refused, but not for a repeat of
-        the same error.
+        ``on_problem`` is called when a connection through a forwarded port fails or is refused. It is not called again
+        if the same error repeats.
         """
         self._cluster, self._on_problem = cluster, on_problem
         self.open: dict[int, Forward] = {}
@@ -353,11 +355,14 @@ class Forwards:
     async def add(
         self, key: Key, name: str, port: int, local: int = 0, address: str = "127.0.0.1", *, all_users: bool = False
     ) -> Forward:
-        """Starts forwarding a local port to ``port`` of the container or task ``key``.
+        """Starts forwarding a local port to a port of a container. ``key`` identifies the container or its task.
 
-        ``local`` is the local port. It defaults to ``port`` (``port + 8000`` for ports below 1024), or to any free port
-        if that one is taken. On a loopback address only the current user may connect, unless ``all_users`` is set.
-        Raises ``BackendError`` if the container's port is not open or the local port is in use.
+        ``port`` is the container's port, and ``local`` is the local port. By default, the local port has the same
+        number, plus 8000 if the number is below 1024. If the default port is taken, any free port is used.
+
+        If ``address`` is a loopback address, only the current user may connect, unless ``all_users`` is set.
+
+        Raises ``BackendError`` if the container's port is not open or the requested local port is in use.
         """
         # If dnet-tui runs in a container with its own network, the port must be published with ``docker run -p``.
         # Published ports do not reach a listener on the container's loopback address.
@@ -489,7 +494,7 @@ async def _listen(
 
 
 async def container_at(cluster: Cluster, key: Key) -> Container:
-    """Returns the container that ``key`` identifies, or the container of the task that it identifies.
+    """Returns the container for ``key``, which identifies either a container or a task.
 
     Asks the node's engine if a task's container is not in the snapshot yet. Raises ``BackendError``.
     """

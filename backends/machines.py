@@ -1,6 +1,6 @@
-"""Provides the SSH connections to a swarm's nodes, and to machines that are about to join. They share one pool.
+"""Provides SSH connections to a swarm's nodes, and to machines that are about to join the swarm.
 
-``backends.ssh`` is imported on first use, since many sessions never need it.
+All connections share one pool. ``backends.ssh`` is imported on first use, since many sessions never need it.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _MAX_OPEN_FILES = 65_536
 class Machines:
     """Creates SSH connections to nodes and other hosts. Implements the ``Logins`` protocol.
 
-    If a host cannot be reached directly, the host that the user connected to is used as a jump host.
+    If a host cannot be reached directly, the manager that dnet-tui is connected to serves as a jump host.
     """
 
     def __init__(
@@ -75,8 +75,9 @@ class Machines:
         return self._pool.answers.waiting if self._pool is not None else ()
 
     def primary_link(self, spec: EndpointSpec) -> NodeLink:
-        """Returns an unopened connection to the Docker endpoint that dnet-tui starts with, over a unix socket, TCP or
-        SSH.
+        """Returns an unopened connection to the Docker engine that dnet-tui connects to at startup.
+
+        The connection uses a unix socket, TCP or SSH, depending on ``spec``.
         """
         if spec.scheme != "ssh":
             return transport_for(spec)
@@ -180,10 +181,9 @@ class Machines:
         )
 
     def _jump_host(self) -> SshTarget | None:
-        """Returns the SSH destination to use as a jump host: the host of the engine through which dnet-tui reads the
-        swarm.
+        """Returns the SSH destination to use as a jump host. This is the manager that dnet-tui is connected to.
 
-        Returns ``None`` if that engine has not been reached over SSH.
+        Returns ``None`` if dnet-tui has not logged in to that manager over SSH.
         """
         status = self._primary.access_status if self._primary is not None else None
         return status.link.target if status is not None and status.link is not None and status.access_method else None

@@ -48,18 +48,20 @@ class ContextSettings(Struct, frozen=True, kw_only=True):
 
 
 def is_address(name: str) -> bool:
-    """Returns whether a ``contexts`` key is an engine address rather than a docker context name."""
+    """Returns whether NAME in a ``[contexts.NAME]`` config section is an engine address rather than a context name."""
     return ":" in name or "/" in name
 
 
 def settings_at(
     spec: EndpointSpec, contexts: Mapping[str, ContextSettings], urls: Mapping[str, str]
 ) -> ContextSettings:
-    """Merges all ``[contexts.NAME]`` sections that match the engine at ``spec``, by context name or by address.
+    """Returns the configured settings for the engine at ``spec``.
 
-    ``urls`` maps the names of docker contexts that have a safety setting to their addresses. If such a context
-    restricts dnet-tui's relay service (``via_swarm``), the restriction also applies to other connections to that
-    address.
+    Merges every ``[contexts.NAME]`` section whose NAME is the engine's docker context or address.
+
+    ``urls`` gives the address of each docker context that has a safety setting, such as ``via_swarm``. A context's
+    ``via_swarm`` setting restricts reaching nodes through a temporary swarm service. That restriction applies to every
+    connection to the context's address, even under another context name.
     """
     names = [name for name in contexts if name.casefold() == spec.context.casefold()]
     names = [spec.context] if spec.context in names else names
@@ -93,9 +95,10 @@ def guarded_contexts(contexts: Mapping[str, ContextSettings]) -> list[str]:
 
 
 def misspelled_contexts(contexts: Mapping[str, ContextSettings], existing: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """Finds ``[contexts.NAME]`` sections whose NAME looks like a misspelling of an ``existing`` docker context.
+    """Finds ``[contexts.NAME]`` sections whose NAME looks like a misspelled docker context name.
 
-    Yields pairs such as ``("prdo", "prod")``. Only sections with a safety setting, such as ``readonly``, are checked.
+    ``existing`` lists the docker contexts on this machine. Yields (misspelled name, correct name), such as ``("prdo",
+    "prod")``. Only sections with a safety setting, such as ``readonly``, are checked.
     """
     local, configured = {name.casefold(): name for name in existing}, {name.casefold() for name in contexts}
     unconfigured = [name for folded, name in local.items() if folded not in configured]
@@ -106,9 +109,10 @@ def misspelled_contexts(contexts: Mapping[str, ContextSettings], existing: Seque
 
 
 def intended_guard(name: str, value: Any) -> str:
-    """Guesses which safety setting an invalid config entry meant; returns its name, or ``""``.
+    """Guesses which safety setting the user meant by the invalid config entry ``name = value``.
 
-    For example, ``env = "prod"`` probably meant ``mark = "production"``, which requires stricter confirmations.
+    Returns ``readonly``, ``mark`` or ``via_swarm``, or an empty string if the entry resembles no safety setting. For
+    example, ``env = "prod"`` gives ``mark``, because the user probably meant ``mark = "production"``.
     """
     letters = _letters(name)
     if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
@@ -138,9 +142,9 @@ def is_misplaced_guard(name: str, value: Any) -> bool:
 
 
 def _is_typo(word: str, correct: str) -> bool:
-    """Returns whether ``word`` is ``correct`` with at most one missing, extra, wrong or misplaced letter.
+    """Returns whether two words differ by at most one missing, extra, wrong or misplaced letter.
 
-    Both words must start with the same letter.
+    Words that start with different letters never match.
     """
 
     def without_one(text: str) -> set[str]:
@@ -150,8 +154,9 @@ def _is_typo(word: str, correct: str) -> bool:
 
 
 def _same_name(word: str, correct: str) -> bool:
-    """Returns whether ``word`` looks like a misspelling of a Docker context's name: ``prdo`` for ``prod``.
+    """Returns whether ``word`` looks like a misspelling of the Docker context name given as ``correct``.
 
-    The check is strict, because a similar name such as ``prod2`` may be a real context on another machine.
+    Only a misplaced letter counts, as in ``prdo`` for ``prod``. A name such as ``prod2`` does not count, because it may
+    be a real context on another machine. For the name ``default``, any one-letter typo counts.
     """
     return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))

@@ -50,9 +50,9 @@ class DemoTransport(SocketLink):
         return await asyncio.to_thread(self._server.engine_of, node)
 
     def program(self, node_id: str, command: str) -> ExecSession:
-        """Simulates running one of dnet-tui's helper scripts on a node of the demo swarm.
+        """Simulates running one of dnet-tui's helper programs on a node of the demo swarm.
 
-        ``command`` selects the script: one reports resource usage, and one diagnoses network problems.
+        ``command`` is the command line of either the metrics collector or the network diagnosis program.
         """
         from backends.fake.probe_program import FakeInside
         from backends.fake.watcher import FakeWatcher
@@ -70,8 +70,9 @@ class DemoTransport(SocketLink):
         return await self._server.simulate(lambda world: host_logs(world, node_id))
 
     def open_recording(self) -> RecordedHistory | None:
-        """Returns a simulated recording of the night before the demo started, or ``None`` if the scenario has no such
-        history.
+        """Returns the demo swarm's made-up history for the night before the demo started.
+
+        Returns ``None`` if the current demo scenario has no history.
         """
         from backends.fake.past.recording import DemoRecording
 
@@ -168,8 +169,9 @@ class DemoNodes:
         return NodeAccessStatus(problem=Unreachable("The demo makes no SSH connections."))
 
     def _login(self, node_id: str, request: ExecRequest) -> ExecRequest:
-        """Rewrites ``request`` to simulate a login shell on a node: as ``ops`` over SSH, or as root through the relay
-        service.
+        """Rewrites ``request`` so that it simulates a login shell on a node.
+
+        A simulated SSH login runs as the user ``ops``. On a node that is reached without SSH, the shell runs as root.
         """
         script = ("-c", " ".join(request.command)) if request.command else ()
         request = replace(request, command=("bash", *script))
@@ -214,10 +216,12 @@ class DemoCluster(EngineCluster):
         readonly: bool = False,
         **options: Any,
     ) -> None:
-        """``without_ssh`` names the nodes on which SSH fails, until the user starts the simulated relay service to
-        reach them.
+        """Creates the demo's cluster.
 
-        If ``without_ssh`` is ``None``, only the nodes' Docker engines are simulated, and host access is unavailable.
+        ``without_ssh`` lists the nodes on which the simulated SSH login fails. The user can reach those nodes by
+        starting the simulated relay service, dnet-tui's alternative to SSH.
+
+        With ``without_ssh=None``, only the Docker engines are simulated, so no shell can be opened on any node.
         """
         super().__init__(engine_for(demo), **options)
         self._nodes = DemoNodes(self, without_ssh, readonly=readonly) if without_ssh is not None else None

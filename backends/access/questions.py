@@ -96,7 +96,7 @@ class Answers:
         return self._cache.get(key)
 
     def store(self, key: tuple[QuestionKind, str], answer: str) -> None:
-        """Caches an answer until the program exits or ``drop`` is called."""
+        """Caches the user's answer to a login prompt until the program exits or ``drop`` is called."""
         self._cache[key] = answer
 
     def drop(self, key: tuple[QuestionKind, str]) -> None:
@@ -114,7 +114,7 @@ class Answers:
         self._declined.add(key)
 
     def allow(self) -> None:
-        """Forgets which prompts the user declined, such as for a password, so that they can be shown again.
+        """Forgets which login prompts the user declined, so that those prompts can be shown again.
 
         Called when the user retries a connection.
         """

@@ -1,4 +1,7 @@
-"""Orders captured packets by time, and matches sent with received packets to determine whether they arrived."""
+"""Orders captured packets by time, and determines whether each packet reached its destination.
+
+A packet has arrived if it was captured both at the sender and at the receiver.
+"""
 
 from __future__ import annotations
 
@@ -171,9 +174,12 @@ class PacketLog:
             self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
 
     def settle(self, until: float) -> bool:
-        """Logs the packets captured up to time ``until``, one batch per call. Returns ``True`` when done.
+        """Moves the queued packets that were captured up to the time ``until`` into the packet log.
 
-        Every node must have sent its packets up to ``until``, or delivered packets may be marked as lost.
+        Each call handles one batch. Returns ``True`` when no such packets remain.
+
+        Every node must already have reported its captured packets up to that time. Otherwise, a delivered packet may be
+        marked as lost.
         """
         for _ in range(_BATCH_SIZE):
             if not self._waiting or self._waiting[0][0] > until:
@@ -299,9 +305,10 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Marks the sent packets whose data arrived in ``captured`` as delivered.
+        """Matches the received packet ``captured`` with the sent packets in ``pending``, and marks the matches as
+        delivered.
 
-        There can be several, because TCP segments may be merged in transit.
+        One received packet can match several sent packets, because TCP segments may be merged in transit.
         """
         at, rest = head.sequence, head.span or 1
         while pending:

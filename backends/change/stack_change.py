@@ -1,4 +1,7 @@
-"""Defines ``StackChange``, the stack-wide data of a deploy or rollback, and types for notes on its Compose files."""
+"""Defines ``StackChange``, which holds what a deploy or rollback needs to know about the whole stack.
+
+Also defines the types that report on a stack's Compose files: ``FileNote`` and ``Variable``.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +23,9 @@ Services have their swarm names, as in ``{"shop_web": {"shop_db": "service_healt
 
 @dataclass(frozen=True, slots=True)
 class FileNote:
-    """A message for the user about a key in a Compose file that was converted to its Swarm equivalent, or that has no
-    effect in Swarm.
+    """A message for the user about one key in a Compose file.
+
+    The message says either that the key was converted to its Swarm equivalent, or that the key has no effect in Swarm.
     """
 
     key: str
@@ -53,10 +57,10 @@ class Variable:
 
 @dataclass(frozen=True, slots=True)
 class StackChange:
-    """The data that a command such as ``stack deploy`` needs about the whole stack, in addition to its API requests.
+    """The data that a command such as ``stack deploy`` needs about the whole stack.
 
-    Most fields concern the stack's revisions: numbered copies of its service specs that dnet-tui saves for rollbacks.
-    The stack is locked while the command runs.
+    Most fields concern revisions. A revision is a numbered copy of the stack's service specs, which dnet-tui saves for
+    rollbacks. The stack is locked while the command runs.
     """
 
     name: str
@@ -93,11 +97,13 @@ class StackChange:
     """Replaces the values of the project's secret variables in a text with ``***``."""
 
     def masked(self, value: Any, path: tuple[str, ...] = ()) -> Any:
-        """Returns ``value``, the part of a service spec at ``path``, with the values of secret variables replaced by
+        """Returns a copy of ``value`` in which secrets from Compose variables, such as passwords, are replaced by
         ``***``.
 
-        Only free-text fields, such as ``Env``, ``Args`` and ``Labels``, are masked. Names and images are not: if a
-        password is a common word such as ``postgres``, the image of that name would be hidden too.
+        ``value`` is a part of a service spec, and ``path`` is its position in the spec.
+
+        Only free-text fields, such as ``Env``, ``Args`` and ``Labels``, are masked. Otherwise, a password such as
+        ``postgres`` would also hide the image name ``postgres``.
         """
         if isinstance(value, dict):
             return {key: self.masked(member, (*path, key)) for key, member in value.items()}

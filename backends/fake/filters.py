@@ -1,4 +1,7 @@
-"""The Engine API's ``filters`` query parameter. Values of one key are ORed, and different keys are ANDed."""
+"""Simulates the Engine API's ``filters`` query parameter.
+
+Different keys are ANDed. The values of one key are ORed, except that all values of ``label`` must match.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ Test = Callable[[Obj, str], bool]
 
 
 def label(labels: Mapping[str, str] | None, selector: str) -> bool:
-    """Returns whether the labels match ``key`` or ``key=value``."""
+    """Returns whether ``labels`` match ``selector``, which has the form ``key`` or ``key=value``."""
     key, equals, value = selector.partition("=")
     actual = (labels or {}).get(key)
     return actual is not None and (not equals or actual == value)

@@ -26,8 +26,9 @@ def respond(world: World, node_id: str, request: Obj) -> Obj:
 
 
 def captures(world: World, node_id: str, request: Obj) -> Obj:
-    """Returns where one node captured a test packet, for each network namespace in the request.
+    """Returns the results of a simulated capture of one test packet on one node.
 
+    For each network namespace in the request, the result lists the interfaces at which the packet was seen.
     ``request["mark"]`` is the number that identifies the packet.
     """
     host, results = world.machine_of(node_id), {}
@@ -68,7 +69,10 @@ def _ip(nic: Nic) -> str:
 
 
 def _path(sender: FakeNamespace, at: str, nic: Nic, receiver: FakeEndpoint | None, packet: Obj) -> Iterator[_Sighting]:
-    """Yields each interface at which a test packet sent through ``nic`` is captured, until it arrives or is dropped."""
+    """Simulates sending a test packet through the interface ``nic``, and yields each interface that the packet passes.
+
+    The sequence ends where the packet arrives or is dropped.
+    """
     world, here = sender.world, sender.host
 
     def seen(host: FakeHost, namespace: str, interface: str, outgoing: bool, **more: object) -> _Sighting:

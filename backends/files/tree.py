@@ -61,7 +61,10 @@ def kind_of(mode: int) -> str:
 
 
 def not_replaced(path: object, old: str, new: str) -> Conflict:
-    """Returns the "already exists" error for a file copy, such as when a file would replace a directory."""
+    """Returns the error for a copy that must not overwrite the existing ``path``.
+
+    ``old`` is the file type at that path, such as ``a directory``. ``new`` is the file type being copied.
+    """
     hint = "Use another name, or remove it first."
     if old == new == FOLDER:
         hint = "Use SOURCE/. as the source to copy its contents into that directory."
@@ -139,11 +142,12 @@ def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], 
 
 
 def destination_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
-    """Returns the path on this machine to which a file or directory called ``name`` is copied.
+    """Returns the local path to copy a file or directory to. Raises ``Conflict``, ``NotFound`` or ``OSError``.
 
-    This is ``target/name`` if ``target`` is an existing directory, and otherwise ``target``. With ``contents``, only a
-    directory's contents are copied, so ``name`` is not appended. Follows ``target`` if it is a symlink. Raises
-    ``Conflict``, ``NotFound`` or ``OSError``.
+    ``name`` is the name of the source, and ``target`` is the destination that the user gave. A symlink at ``target`` is
+    followed. If ``target`` is an existing directory, ``name`` is appended to it.
+
+    Set ``contents`` to copy only a directory's contents. ``name`` is then never appended.
     """
     destination = _follow(Path(target))
     if destination.is_dir():
@@ -244,9 +248,10 @@ class StagedCopy:
         return tuple(str(path) for _, path in _moves(self._part, self._target, merge=self._merge) if path.exists())
 
     def permission_changes(self, *, done: bool = False) -> str:
-        """Returns a message that lists the overwritten files whose owner or mode this copy changes; empty if none.
+        """Returns a warning that lists the local files that get a different owner or mode by being overwritten.
 
-        With ``done``, the message says "now has" instead of "will have".
+        Returns an empty string if there are no such files. With ``done=True``, the warning says "now has" instead of
+        "will have".
         """
         moves = _moves(self._part, self._target, merge=self._merge)
         files = [(str(path), permissions_of(path), permissions_of(part)) for part, path in moves if path.exists()]

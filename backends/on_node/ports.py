@@ -49,7 +49,12 @@ def connect(request: "dict[str, Any]") -> "dict[str, Any]":
 def connect_once(
     family: int, kind: int, address: Any, limit: float, source_port: int = 0, *, confirm: bool = False
 ) -> "dict[str, Any]":
-    """Makes one connection attempt. With ``confirm``, checks that a TCP packet after the handshake gets through."""
+    """Makes one TCP or UDP connection attempt. Returns a dict with the ``result``, such as ``open``, and the time in
+    ``ms``.
+
+    ``limit`` is the timeout in seconds. With ``confirm=True``, also tests whether TCP packets still get through after
+    the handshake.
+    """
     started, response = time.monotonic(), {"result": "open"}  # type: float, dict[str, Any]
     try:
         with socket.socket(family, kind) as sock:
@@ -72,7 +77,7 @@ def connect_once(
 
 
 def _is_closed(sock: socket.socket) -> bool:
-    """Returns whether the server ends the connection at once, without having sent or received anything."""
+    """Returns whether the server closes a new connection immediately, before any data has been exchanged."""
     try:
         return bool(select.select([sock], [], [], _GREETING_TIMEOUT)[0]) and not sock.recv(1, socket.MSG_PEEK)
     except OSError:
@@ -95,16 +100,18 @@ def _stalls(sock: socket.socket) -> bool:
 
 
 def _packet_size(sock: socket.socket) -> int:
-    """Returns the negotiated maximum segment size plus headers."""
+    """Returns the size of a full IP packet on a TCP connection: the negotiated MSS plus the IP and TCP headers."""
     timestamps = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)[5] & 1
     headers = (40 if sock.family == socket.AF_INET else 60) + 12 * timestamps
     return sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) + headers
 
 
 def mark(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Sends a test packet for each (host, port, text) in ``request["to"]``; returns ``responses.MarkResults`` fields.
+    """Sends one test packet for each (host, port, text) in ``request["to"]``.
 
-    The text must start with ``dnet``. Uses UDP, or ESP (IPsec) if the port is 0.
+    The text is the payload, and must start with ``dnet``. The packet is UDP, or ESP (IPsec) if the port is 0.
+
+    Returns ``{"problems": [...]}`` with one error message per packet. The message is empty if the packet was sent.
     """
     problems = []
     for host, port, text in request["to"]:
@@ -120,7 +127,10 @@ def mark(request: "dict[str, Any]") -> "dict[str, Any]":
 
 
 def _bind(sockets: "list[socket.socket]", kind: int, ports: "list[int]") -> "dict[int, str]":
-    """Adds a socket that listens on each port to ``sockets``. Returns an error message for each port that failed."""
+    """Opens a listening socket on each port, and appends the new sockets to the list ``sockets``.
+
+    Returns an error message for each port that could not be bound.
+    """
     problems = {}
     for port in ports:
         try:

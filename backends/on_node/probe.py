@@ -1,6 +1,6 @@
-"""The network probe: inspects and tests a node's networking, as root.
+"""The network probe: a temporary process that dnet-tui runs as root on a node to inspect and test its networking.
 
-Each request runs in the network namespace that it names.
+dnet-tui sends requests to the process. Each request names the network namespace in which it is to run.
 """
 
 from collections.abc import Callable

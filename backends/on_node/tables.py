@@ -1,6 +1,7 @@
-"""Decodes the kernel's socket and routing tables in ``/proc/net``, on a node or in dnet-tui itself.
+"""Decodes the kernel's socket and routing tables in ``/proc/net``. Used both on nodes and in dnet-tui itself.
 
-The kernel prints addresses as 32-bit words in the byte order of its machine: ``order`` is ``little`` or ``big``.
+The kernel prints addresses as 32-bit words in native byte order. The functions' ``order`` parameter is therefore the
+byte order of the machine that the table comes from: ``little`` or ``big``.
 """
 
 import socket
@@ -23,7 +24,7 @@ def parse_address(text: str, order: str = sys.byteorder) -> str:
 
 
 def parse_endpoint(text: str, order: str = sys.byteorder) -> "tuple[str, int]":
-    """Parses ``0100007F:0050``, the kernel's notation for 127.0.0.1:80."""
+    """Parses a socket address from ``/proc/net`` into (IP address, port): ``0100007F:0050`` is 127.0.0.1, port 80."""
     address, _, port = text.partition(":")
     return parse_address(address, order), int(port, 16)
 

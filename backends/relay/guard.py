@@ -1,7 +1,7 @@
-"""Cleans up if dnet-tui is killed while it creates the relay container on the manager (hub).
+"""Removes leftover Docker objects if dnet-tui is killed while it creates the relay container.
 
-A separate process removes the container that was never started, and its image. A container that has started cleans up
-after itself.
+The relay container runs on the manager, and lets dnet-tui reach nodes without SSH. Once started, the container cleans
+up after itself. If it is never started, a separate process must remove the container and its image.
 """
 
 from __future__ import annotations
@@ -31,9 +31,10 @@ _PROGRAM = "import sys; sys.path[:] = sys.argv[2:]; from backends.relay import g
 
 
 def guarded(engine: Engine, label: str) -> contextlib.AbstractAsyncContextManager[None]:
-    """Returns a context manager that cleans up on ``engine`` if dnet-tui is killed inside the ``with`` block.
+    """Returns a context manager that removes leftover Docker objects if dnet-tui is killed inside the ``with`` block.
 
-    A separate process then removes the images and never-started containers that have ``label``.
+    A separate process does the cleanup. It removes the images and never-started containers on ``engine`` that carry the
+    Docker label ``label``.
     """
     link = engine.link
     return _locally(link.spec, label) if isinstance(link, LocalNodeLink | TcpNodeLink) else _on_manager(link, label)
@@ -41,9 +42,10 @@ def guarded(engine: Engine, label: str) -> contextlib.AbstractAsyncContextManage
 
 @contextlib.asynccontextmanager
 async def _locally(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
-    """Runs a local shell that calls ``main`` to clean up if dnet-tui dies inside the ``with`` block.
+    """Starts a local shell that removes leftover images and containers if dnet-tui dies inside the ``with`` block.
 
-    On a normal exit, dnet-tui writes a line to the shell's stdin. End of file without that line triggers the cleanup.
+    On a normal exit, dnet-tui writes a line to the shell's stdin. If the shell reads EOF instead, it runs this module's
+    ``main`` to do the cleanup.
     """
     request = json.dumps([spec.url, spec.tls, label], default=str)
     python = (sys.executable, "-I", "-B", "-c", _PROGRAM, request, *sys.path)
@@ -62,7 +64,8 @@ async def _locally(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
 
 @contextlib.asynccontextmanager
 async def _on_manager(link: NodeLink, label: str) -> AsyncIterator[None]:
-    """Runs a shell on the manager that cleans up if dnet-tui dies inside the ``with`` block.
+    """Starts a shell on the manager. If dnet-tui dies inside the ``with`` block, the shell removes leftover images and
+    containers.
 
     A local process could not do this, because it cannot use dnet-tui's SSH connection to the manager.
     """

@@ -18,9 +18,10 @@ _LOGIN_TIMEOUT = 20.0
 
 
 class _Tunnel(asyncio.Transport):
-    """Lets asyncssh connect over ``read`` and ``write`` functions. It acts as both its ``tunnel`` and its transport.
+    """An adapter that lets asyncssh connect over a pair of ``read`` and ``write`` functions instead of a socket.
 
-    The send buffer needs no limit of its own, because SSH's channel windows limit it.
+    The adapter is passed as the ``tunnel`` argument of ``asyncssh.connect``, and also serves as the asyncio transport.
+    The send buffer has no size limit, because SSH's flow control already bounds the unsent data.
     """
 
     def __init__(
@@ -72,13 +73,17 @@ async def log_in(
     host_key: SSHKey | None,
     remote: bool = False,
 ) -> SSHClientConnection:
-    """Logs in as root with ``key`` to the sshd behind ``read`` and ``write``. Raises ``ConnectionError``.
+    """Logs in to an sshd as root, using the private key ``key``. The user's SSH config is ignored.
 
-    ``close`` is called at least once when the stream ends. The user's SSH config is not used.
+    ``read`` and ``write`` carry the byte stream to the sshd. ``close`` is called at least once when the stream ends.
 
-    Pass ``host_key=None``, which skips host key verification, only for a container's streams that come directly from
-    the Docker API. Set ``remote`` if the manager is another machine. Keepalives then get a longer timeout, because they
-    may be queued behind a download from another node.
+    ``host_key=None`` skips host key verification. Use that only if the stream is a container's stdin and stdout,
+    obtained directly from the Docker API.
+
+    Set ``remote`` if the stream passes through a swarm manager on another machine. Keepalives then get a longer
+    timeout, because a large download may delay them on the connection to that manager.
+
+    Raises ``ConnectionError``.
     """
     tunnel: Any = _Tunnel(read, write, close)
     try:

@@ -161,12 +161,14 @@ def _service(event: Event, lookup: ContainerLookup) -> _Description:
 
 
 def relay_text(event: Event, snapshot: Snapshot) -> str:
-    """Returns the event log text for the creation or removal of a relay service, such as ``relay service to worker-1
-    ended``.
+    """Returns the event log text for the creation or removal of a relay service.
 
-    A relay service is a temporary swarm service that dnet-tui starts to reach a node without SSH. To reconnect or to
-    try another network route, dnet-tui creates more services for the same node. Only the first creation is described as
-    "started", and only the last removal as "ended". The text can therefore change when later services appear.
+    A relay service is a temporary swarm service that dnet-tui starts to reach a node without SSH. An example text is
+    ``relay service to worker-1 ended``.
+
+    dnet-tui may create several relay services for one node, to reconnect or to try another network route. Only the
+    first creation is described as "started", and only the last removal as "ended". A removal stops being the last one
+    when another service appears, so the text for an event can change later.
 
     Returns an empty string if dnet-tui has never seen the event's service in a service list.
     """
@@ -181,9 +183,9 @@ def relay_text(event: Event, snapshot: Snapshot) -> str:
     ]
     if event.action == "create":
         is_first = relay is min(services, key=lambda other: other.created or 0.0)
-        return f"{subject} started{by}" if is_first else f"{subject}: extra instance created"
+        return f"{subject} started{by}" if is_first else f"{subject}: additional service created"
     if relay is not services[-1] or any(other.id in snapshot.relays for other in services):
-        return f"{subject}: unused instance removed"
+        return f"{subject}: unused service removed"
     return f"{subject} ended (started{by})" if by else f"{subject} ended"
 
 

@@ -1,7 +1,7 @@
-"""Tests connections to localhost.
+"""Tests connections to a port on localhost.
 
-In a container, localhost is the container itself. On a node, the port often belongs to docker-proxy, which forwards it
-to a container.
+In a container, localhost is the container itself. On a node, the listening process is often docker-proxy, which
+forwards the connection to a container.
 """
 
 from __future__ import annotations
@@ -67,10 +67,12 @@ async def check(
 async def behind_proxy(
     cluster: Cluster, source: TraceEnd, target: TraceEnd, port: int, protocol: str
 ) -> tuple[TraceEnd, int] | None:
-    """Returns the container and port to which docker-proxy forwards a node's connection to ``localhost:port``.
+    """Finds where docker-proxy forwards a connection that a node makes to ``localhost:port``.
 
-    The container needs a separate test, because docker-proxy accepts connections even if it cannot reach the container.
-    Returns ``None`` if the connection does not go through docker-proxy.
+    Returns (container, container port), or ``None`` if the connection does not go through docker-proxy.
+
+    The caller must test that container separately, because docker-proxy accepts connections even when the container is
+    unreachable.
     """
     snapshot, host = cluster.snapshot, target.host or target.address
     if not source.is_node or not (host in ("localhost", "::1") or within(host, "127.0.0.0/8")):

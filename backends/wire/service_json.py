@@ -144,7 +144,7 @@ class PreferenceWire(Wire):
 
 
 class PlatformWire(Wire):
-    """Platform of a node, or one that an image supports."""
+    """An operating system and CPU architecture. Describes a node, or a platform that an image supports."""
 
     Architecture: str = ""
     OS: str = ""

@@ -135,7 +135,10 @@ def _next_load(tables: Tables, context: ActionContext) -> None:
 
 
 def _sort_after(context: ActionContext, columns: list[Column[Any]]) -> None:
-    """Sorts the table by the column after the current sort column; after the last, restores the default order."""
+    """Sorts the table by the next column in ``columns``.
+
+    If the table is already sorted by the last column, restores the default order.
+    """
     ids = [*(column.id for column in columns), ""]
     at = ids.index(context.location.sort) + 1 if context.location.sort in ids[:-1] else 0
     context.ui.go(replace(context.location, sort=ids[at], reverse=False), replace=True)

@@ -1,4 +1,4 @@
-"""Runs the action for a key press, a ``:`` command or a command palette entry on one open cluster."""
+"""Runs the action that the user chose with a key, a ``:`` command or the command palette."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def _refusal(workspace: Workspace, action: ActionSpec, context: ActionContext) -
     allowed = True if action.id == "back" else availability(action, context)
     blind = workspace.screen.typed_blind or workspace.app.behind
     if allowed is True and blind and action.changes and action.kinds and context.targets:
-        allowed = "the key was pressed before the list was shown; press it again"
+        allowed = "ignored because the list was not shown yet; press the key again"
         workspace.input_guard.interrupt()
     if allowed is True:
         return ""
@@ -171,7 +171,10 @@ def _refresh(workspace: Workspace) -> None:
 
 
 def _go_to_alarm(workspace: Workspace) -> None:
-    """Goes to the alarm of the notification that was just on screen, switching to its cluster if necessary."""
+    """Opens the list of alarms. If a notification has just announced a single alarm, shows the affected object instead.
+
+    If the notification came from another open cluster, switches to that cluster first.
+    """
     clusters = workspace.app.clusters
     announced = [message.alarms_of for message in workspace.screen.toast.dismissed]
     source = next((one for one in (workspace, *clusters.all) if one in announced), workspace)

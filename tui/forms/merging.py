@@ -35,10 +35,10 @@ class Side(Enum):
 
 @dataclass(frozen=True, slots=True)
 class MergeRow:
-    """One setting in a three-way merge, needed when someone else changes the object that the user is editing.
+    """One setting in a three-way merge between the user's edits and someone else's change to the same Docker object.
 
-    ``base`` is the value when the form opened, ``theirs`` the other person's value, and ``yours`` the user's value. An
-    empty tuple means that the setting is not set.
+    ``base`` is the value when the user opened the form. ``theirs`` is the other person's value. ``yours`` is the user's
+    value. An empty tuple means that the setting is not set.
     """
 
     field: str
@@ -60,8 +60,9 @@ class MergeRow:
 
     @property
     def default(self) -> Side | None:
-        """Whose value to keep by default: that of the person who changed the setting. ``None`` if their changes
-        conflict.
+        """Which value to keep by default: the user's or the other person's, depending on who changed the setting.
+
+        ``None`` if both changed the setting, to different values.
         """
         if self.conflict:
             return None
@@ -87,7 +88,11 @@ class EditMerge:
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
-        """Returns the docker command that applies the merged edits, or ``""`` if nothing would change."""
+        """Returns the docker command that applies the user's edits on top of the other person's change.
+
+        ``choices`` says whose value to keep for each setting, by index in ``self.rows``. Returns an empty string if the
+        command would change nothing.
+        """
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
             return ""
@@ -96,10 +101,10 @@ class EditMerge:
 
 
 def merge(form: Form, outcome: Outcome) -> EditMerge | None:
-    """Combines the user's edits in ``form`` with changes that someone else made to the object meanwhile.
+    """Combines the user's edits in ``form`` with changes that someone else made to the same Docker object meanwhile.
 
-    Called after the engine rejected the form's update because the object's version was outdated. Returns ``None`` if
-    the form does not support merging or the object's current state is unknown.
+    ``outcome`` is the result of the form's update, which the engine rejected because the object's version was outdated.
+    Returns ``None`` if the form does not support merging or the object's current state is unknown.
     """
     original, edit = form.fetched.original, form.spec.edit
     if edit is None or edit.rebase is None or original is None or outcome.retry is None:
@@ -135,9 +140,10 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
 
 
 def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-    """Merges the user's form edits into ``theirs``, the values that someone else saved in the meantime.
+    """Applies the user's form edits to the values that someone else saved in the meantime, and returns the result.
 
-    ``choices`` holds the user's picks: ``{2: Side.THEIRS}`` drops the edit in ``rows[2]``.
+    ``theirs`` holds the other person's values. ``rows`` lists the changed settings. ``choices`` says whose value to
+    keep for each setting, by index in ``rows``.
     """
     values = {name: tuple(texts) for name, texts in theirs.items()}
     for number, row in enumerate(rows):
@@ -194,7 +200,11 @@ def _keyed(name: str, texts: Sequence[str]) -> dict[str, str] | None:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Suggests the next free port for a ``--publish`` value: ``8080:80`` becomes ``8081:80``."""
+    """Returns the user's port mapping with the next free published port: ``8080:80`` becomes ``8081:80``.
+
+    ``yours`` holds the user's value for the form field ``name``. ``published`` holds the ports in use. Returns an empty
+    string unless the field is ``publish`` and the value publishes exactly one port.
+    """
     ports = ports_in(yours[0]) if name == "publish" and yours else []
     if len(ports) != 1 or not ports[0].get("PublishedPort"):
         return ""

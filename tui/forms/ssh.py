@@ -27,7 +27,11 @@ from tui.text.span import BLANK, Line, line
 
 
 def _setting(name: str, help: str, is_valid: Callable[[str], bool], problem: str, default: str = "") -> Flag:
-    """Declares a text setting. ``problem`` is the error message; ``{}`` in it stands for the invalid value."""
+    """Declares a text field of the SSH settings form.
+
+    ``problem`` is the error message for a value that ``is_valid`` rejects. ``{}`` in the message is replaced by that
+    value.
+    """
 
     def parse(text: str) -> str:
         if not text.isprintable() or not is_valid(text):
@@ -188,7 +192,10 @@ def _field(flag: Flag) -> FieldSpec:
 
 
 def _entry_names(view: FormView) -> Sequence[Candidate]:
-    """Returns the names under which the settings can be saved, such as ``worker-1`` and ``worker-*``."""
+    """Suggests names for the ``[nodes.NAME]`` config section that stores a node's SSH settings.
+
+    The suggestions include the node's host name, such as ``worker-1``, and a pattern, such as ``worker-*``.
+    """
     assert view.original is not None
     node: Node = view.original.base
     stem = node.hostname.rstrip("0123456789")

@@ -1,4 +1,8 @@
-"""Log search: a regular expression, and conditions on structured fields (``level=error status>499``)."""
+"""Compiles the text that the user types to search a log.
+
+A search may contain a regular expression. It may also test the fields of JSON or logfmt lines, as in ``level=error
+status>499``.
+"""
 
 from __future__ import annotations
 

@@ -55,7 +55,10 @@ def new_path(name: str, now: float) -> Path:
 
 
 def save_list(table: ResourceTable, ctx: RenderContext, arguments: Sequence[str]) -> tuple[str, bool]:
-    """Saves the table's shown rows, untruncated, to a tab-separated file. Returns (message, is an error)."""
+    """Saves the rows that the table shows to a tab-separated file, without truncating any cell.
+
+    Returns (message for the user, whether saving failed).
+    """
     spec: Any = table.spec
     rows = [[column.title or column.id for column in spec.columns]]
     for row in table.rows_shown:

@@ -29,7 +29,10 @@ def write_all(descriptor: int, data: bytes) -> None:
 
 
 class ThreadedWriter:
-    """Writes to a file descriptor from a background thread. ``put`` waits while ``limit`` bytes are queued."""
+    """Writes to a file descriptor from a background thread.
+
+    ``limit`` is the queue size in bytes. While the queue is full, ``put()`` waits.
+    """
 
     def __init__(self, descriptor: int, limit: int = _MAX_BUFFERED) -> None:
         self._descriptor, self._limit = descriptor, limit
@@ -80,7 +83,7 @@ class ThreadedWriter:
     def _next(self) -> list[bytes]:
         """Waits for queued chunks and returns them all at once, to avoid a thread switch per chunk.
 
-        An empty list means that the writer has finished.
+        Returns an empty list once ``finish()`` has been called and the queue is empty.
         """
         with self._queued:
             while not self._chunks and not self._finishing:

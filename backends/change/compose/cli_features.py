@@ -31,8 +31,8 @@ IMAGE_MOUNT = StackFeature("28.0", "1.48")
 class StackFormat:
     """Chooses the ``version:`` of a generated ``docker stack deploy`` file.
 
-    It starts at 3.9, and is raised only when the file uses a newer feature that the installed docker CLI and the engine
-    support.
+    The version is 3.9 by default. It is increased when the file uses a newer feature, provided that the installed
+    docker CLI and the engine support that feature.
     """
 
     def __init__(self, env: CommandEnvironment) -> None:
@@ -44,10 +44,11 @@ class StackFormat:
         return f"3.{self._minor}"
 
     def require(self, feature: StackFeature) -> str:
-        """Raises the file format version as far as ``feature`` needs, and returns an empty string.
+        """Increases the stack file's ``version:`` to the one that ``feature`` needs. Returns an empty string on
+        success.
 
-        If the docker CLI or the engine is too old for the feature, returns the version needed instead, such as ``docker
-        CLI 25.0``.
+        Fails if the docker CLI or the engine is too old for the feature. The result then names the missing requirement,
+        such as ``docker CLI 25.0``.
         """
         if requires_newer_api(feature.api, self._env.api_version):
             return f"Engine API {feature.api}"

@@ -103,7 +103,7 @@ async def _config(
 ) -> tuple[dict[str, Any], ScopeValues, str]:
     """Runs ``docker compose config`` on temporary copies of the project's files.
 
-    Returns (the merged configuration, the values of its variables, Compose's stderr).
+    Returns (the merged configuration, the values of the project's variables, Compose's stderr).
     """
     compose, probe = program.compose_program(env), ComposeProbe(sources, uses)
     # Some valid stack names are not valid Compose project names. Use a random name, and replace it in the output.
@@ -153,9 +153,9 @@ def _inactive_note(service: str, written: KeyLocator) -> FileNote:
 
 
 def _content_variables(model: Mapping[str, Any], values: ScopeValues, written: KeyLocator) -> dict[str, str]:
-    """Returns the values of the variables that secrets and configs take their content from (``environment: NAME``).
+    """Returns the name and value of each variable that supplies the content of a secret or config.
 
-    Unset variables are omitted.
+    A Compose file names such a variable with ``environment: NAME``. Unset variables are omitted.
     """
     return {
         entry["environment"]: known[entry["environment"]]

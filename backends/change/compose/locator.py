@@ -62,7 +62,7 @@ class KeyLocator:
         return self._places[path]
 
     def names(self, *path: str | int) -> list[str]:
-        """Returns the keys of the YAML mapping, or the items of the list, at ``path``, combined from all Compose files.
+        """Returns the names listed under the key ``path`` in all Compose files: a mapping's keys or a list's items.
 
         For example, ``names("services")`` returns all service names.
         """
@@ -85,10 +85,10 @@ class KeyLocator:
                 yield Written(source, *pair)
 
     def _entry(self, parents: Sequence[Written], path: KeyPath, index: int) -> Iterator[Written]:
-        """Yields the list entry in the Compose files that became item ``index`` of a list in Compose's merged output.
+        """Finds where a list item of Compose's merged output is written in the Compose files, and yields that entry.
 
-        Compose merges, expands and sorts lists, so the index may differ in the file. The entry with the most similar
-        content is chosen instead.
+        ``index`` is the item's position in the merged list. Its position in a file may differ, because Compose merges,
+        expands and sorts lists. The entry is therefore found by comparing content.
         """
         is_replaced = len(path) > 1 and path[-2] in _REPLACED
         written = [place for parent in reversed(parents[:1] if is_replaced else parents) for place in _items(parent)]
@@ -141,9 +141,7 @@ def _similarity(place: Written, wanted: set[str]) -> float:
 
 
 def _with_bases(place: Written, name: str) -> Iterator[Written]:
-    """Yields the definition of a Compose service, followed by those of the services that it inherits from with
-    ``extends``.
-    """
+    """Yields the definition of a Compose service, then the definition of each service in its ``extends`` chain."""
     yield place
     source, seen = place.source, {(place.source, name)}
     while (base := source.bases.get(name)) and base not in seen and base[1] in base[0].services:

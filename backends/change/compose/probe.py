@@ -1,8 +1,9 @@
 """Adds dummy services ("probes") to a Compose project, so that ``docker compose config`` prints more information.
 
-A dummy service has a label for each variable, which reveals the variable's value. It also refers to every network,
-volume, secret and config, so that Compose does not drop unused ones from its output. This is needed because Compose
-2.26 has neither ``--environment`` nor ``--all-resources``.
+The dummy services have one label per variable, so the output reveals each variable's value. They also refer to every
+network, volume, secret and config, so that Compose does not drop unused ones from the output.
+
+Newer Compose versions offer ``--environment`` and ``--all-resources`` for this, but Compose 2.26 has neither.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ class ComposeProbe:
             self._names.setdefault(use.source.scope, set()).update(inner.name for inner in use.nested())
 
     def text(self, write: Callable[[str], str]) -> str:
-        """Returns the text of a Compose file with dummy services whose labels reveal the values of the project's
-        variables.
+        """Returns the text of a Compose file that defines dummy services. Their labels reveal the values of the
+        project's variables.
 
-        Pass this file to Compose after all others. ``write`` is called for each extra file that it includes: it must
-        save the given text and return the path.
+        Pass this file to Compose as the last file. It may ``include`` further generated files. ``write(text)`` is
+        called to save each of those, and must return the saved file's path.
         """
         declared = KeyLocator(self._sources.layers)
         services = [
@@ -54,11 +55,11 @@ class ComposeProbe:
         return json.dumps(probe, ensure_ascii=False)
 
     def read(self, output: str) -> tuple[dict[str, Any], ScopeValues]:
-        """Parses the JSON output of ``docker compose config``, and returns (configuration, values of the variables that
-        are set).
+        """Parses the JSON output of ``docker compose config``. Returns (configuration, variable values).
 
-        The values come from the labels of the dummy services that ``text`` added. Those services are removed from the
-        configuration, and ``$$`` is converted back to ``$``.
+        The variable values are read from the labels of the dummy services that ``self.text()`` defines. Unset variables
+        are omitted. In the returned configuration, the dummy services are removed and ``$$`` is converted back to
+        ``$``.
         """
         model = json.loads(output)
         if "$$" in model["services"][f"{_SERVICE}-0"]["labels"]:

@@ -57,7 +57,7 @@ def _is_python(path: str) -> bool:
 async def run_config(program: str, options: Sequence[str], scratch: str, env: CommandEnvironment) -> tuple[str, str]:
     """Runs ``docker compose config`` and returns (stdout, stderr). Stdout is empty if the command failed.
 
-    Raises ``TimeoutError``.
+    ``program`` is the path of the Compose executable. ``scratch`` is a temporary directory. Raises ``TimeoutError``.
     """
     # Some Compose versions contact the engine to detect Docker Desktop, so point them at a nonexistent socket. Use
     # --host rather than DOCKER_HOST, because the Compose file may use ${DOCKER_HOST}.

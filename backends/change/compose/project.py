@@ -1,4 +1,4 @@
-"""Types for a loaded Compose project, and for its translation into a stack file."""
+"""Data classes for a Compose project: as loaded from its files, and as converted for ``docker stack deploy``."""
 
 from __future__ import annotations
 

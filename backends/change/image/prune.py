@@ -47,7 +47,10 @@ class ImagePruning:
 
 
 def service_images(snapshot: Snapshot) -> ServiceImages:
-    """Maps each image reference to the services that use it, in their current or previous spec."""
+    """Maps each image reference to the services that use the image.
+
+    A service also counts if only its previous spec has the image, because a rollback would need that image.
+    """
     index: dict[str, list[tuple[str, bool]]] = {}
     for service in snapshot.services.values():
         for reference, previous in ((service.image, False), (service.previous_image, True)):
@@ -57,11 +60,10 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns the lookup keys for an image reference: its ``name:tag``, and the first 12 hex digits of its digest or
-    ID.
+    """Returns the keys under which an image reference is indexed, in order to find the services that use the image.
 
-    The keys are used to find the services that use an image. Digests and image IDs are treated alike, because the
-    containerd image store uses digests as IDs.
+    One key is ``name:tag``. The other is the first 12 hex digits of the digest or image ID. Digests and image IDs are
+    treated alike, because the containerd image store uses digests as IDs.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -69,21 +71,22 @@ def _keys(reference: str) -> set[str]:
 
 
 def reason_to_keep(image: Image, specs: ServiceImages) -> str:
-    """Returns why an image that no container uses must not be pruned; empty if it can be removed.
+    """Returns a message that says which services need ``image``, or an empty string if no service needs it.
 
-    An image is kept if a service refers to it, or would need it for a rollback.
+    A service needs the image in its current spec, and also the image that a rollback would return to. ``specs`` maps
+    image references to services. Containers are not checked.
     """
     keys = {key for reference in (image.image_id, *image.tags, *image.digests) for key in _keys(reference)}
     users = sorted({user for key in keys for user in specs.get(key, ())})
     if current := [name for name, previous in users if not previous]:
-        return f"{listing(current)} {'uses' if len(current) == 1 else 'use'} or will use it on other nodes"
+        return f"service {current[0]} uses it" if len(current) == 1 else f"services {listing(current)} use it"
     return f"a rollback of {listing([name for name, _ in users])} needs it" if users else ""
 
 
 def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
-    """Determines which images dnet-tui's ``image prune`` removes and which it keeps.
+    """Determines which images the ``image prune`` command removes and which it keeps.
 
-    An image that is kept retains all its tags. Docker's own prune may untag an image that it keeps.
+    Unlike Docker's own prune, dnet-tui never removes a tag from an image that it keeps.
     """
     store = ImageStore(snapshot, prune_parents=_prunes_parents(request, snapshot))
     specs, mounted = service_images(snapshot), _mounted(snapshot, store)
@@ -159,8 +162,8 @@ async def fetch_inputs(
 ) -> tuple[ImagePrune, Snapshot]:
     """Fetches the data needed to work out which images ``docker image prune`` will delete.
 
-    With the containerd image store, it also asks the engine which images match ``--filter until=…``. In the returned
-    snapshot, all other images have ``created=None``, so that the filter does not select them.
+    With the containerd image store, also asks the engine which images match ``--filter until=…``. Images that do not
+    match get ``created=None`` in the returned snapshot, so that dnet-tui's own filtering skips them too.
     """
     request, snapshot = await pruning.fetch_inputs(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

@@ -15,7 +15,7 @@ from backends.state.wording import listing
 
 
 def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``docker node update``: the node and any labels to remove must exist."""
+    """Checks ``docker node update``: reports unknown nodes, and ``--label-rm`` keys that a node does not have."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in found(find_node, request.subjects, snapshot):
         for key in request.options.values("label-rm"):

@@ -36,9 +36,9 @@ def rewind(world: World, at: float) -> None:
 
 
 def _restore_pruned(world: World, service: Obj) -> None:
-    """Invents the tasks and containers that a service must have had at the rewound time, but that are missing.
+    """Recreates a service's missing tasks and containers after the simulated swarm was reset to an earlier time.
 
-    They are missing because a swarm keeps only a limited history of old tasks.
+    The tasks that ran at that time may have been deleted since, because a swarm keeps only a limited task history.
     """
     tasks, age = world.tasks_of(service["ID"]), world.now() - _time(service["CreatedAt"])
     replicas = service["Spec"]["Mode"].get("Replicated", {}).get("Replicas", 0)

@@ -50,7 +50,11 @@ def add_services(world: World) -> None:
 
 
 def _record_update(world: World, service: Obj, ago: float, took: float, image: str = "") -> None:
-    """Marks a service as updated ``ago`` seconds ago. ``image``, if given, is its previous image."""
+    """Gives a simulated service a completed rolling update.
+
+    The update ended ``ago`` seconds ago and lasted ``took`` seconds. ``image``, if given, is the service's image before
+    the update.
+    """
     service["UpdateStatus"] = {
         "State": "completed",
         "StartedAt": world.stamp(ago + took),

@@ -47,8 +47,8 @@ async def _stop(running: Iterable[asyncio.Task[None]]) -> None:
 class Feed:
     """Keeps the cluster state in ``store`` up to date with one engine's objects and events.
 
-    ``primary`` is true for the engine that dnet-tui was pointed at, or the manager that has replaced it. Only that
-    engine is asked for swarm objects, such as services.
+    Only the primary engine (``primary=True``) is asked for swarm objects, such as services. The primary engine is the
+    one that dnet-tui connects to at startup. After a failover, it is another manager.
     """
 
     def __init__(
@@ -140,7 +140,7 @@ class Feed:
     async def aclose(self) -> None:
         """Cancels the background asyncio tasks and closes the engine connection.
 
-        Takes at most a few seconds, even if they hang.
+        Takes at most a few seconds, even if a task or the connection hangs.
         """
         await _stop(filter(None, (self._main, *self._tasks)))
         try:
@@ -264,7 +264,10 @@ class Feed:
         self._store.apply([LinkChanged(link, self._node_id)])
 
     def _publish_problem(self) -> None:
-        """Updates the error shown for the engine connection, if the error has changed and the connection is up."""
+        """Updates the error message shown for an engine that is connected but has a problem, such as failing queries.
+
+        Does nothing while the engine is disconnected.
+        """
         problem = self._status.problem or self._watchdog.problem or self._listener.problem or self._fetcher.problem
         if self._link.state is LinkState.LIVE and self._link.problem != problem:
             self._publish_link(self._make_link(LinkState.LIVE, problem=problem))

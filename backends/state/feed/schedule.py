@@ -129,8 +129,9 @@ class QuerySchedule:
                 self._kinds[name].request_full(now)
 
     def on_disconnected(self) -> None:
-        """Stops waiting for outstanding Docker API requests, and marks all loaded data to be fetched again after
-        reconnecting.
+        """Handles the loss of the connection to the engine.
+
+        Outstanding API requests are forgotten. All data that was loaded will be fetched again after reconnecting.
         """
         for kind in (*self._kinds.values(), self._endpoints):
             kind.busy = False
@@ -143,7 +144,10 @@ class QuerySchedule:
         self._inspected.clear()
 
     def left_swarm(self) -> None:
-        """Resets the polling of services and other swarm objects, because the engine is not in a swarm."""
+        """Forgets that services and other swarm objects were ever loaded, and cancels their pending reloads.
+
+        Called when the engine reports that it is not in a swarm.
+        """
         for name in _MANAGED:
             self._kinds[name].full_at = NEVER
             self._kinds[name].clean()
@@ -161,7 +165,10 @@ class QuerySchedule:
     # -- deciding ---------------------------------------------------------------------------------------
 
     def next(self, now: float, snapshot: Snapshot) -> tuple[float | None, list[EngineQuery]]:
-        """Returns when to call this again (``None`` if unknown), and the Docker API queries to send now."""
+        """Returns (the time at which the next query will be due, the Docker API queries to send now).
+
+        The time is ``None`` if it is not known yet.
+        """
         slow = now < self.slow_until
         if slow and any(kind.busy for kind in (*self._kinds.values(), self._endpoints)):
             return None, []
@@ -243,7 +250,10 @@ class QuerySchedule:
         return min((due, EngineQuery(name, Scope(ids=ids))), repair, key=itemgetter(0)) if ids else repair
 
     def _urgent_ids(self, name: Kind, kind: PollState, snapshot: Snapshot) -> set[str]:
-        """Returns the IDs of the containers or services to refresh first when too many are changing at once."""
+        """Returns the IDs of the containers or services to refetch first when too many are changing at once.
+
+        These are the changed objects that are new or on screen, plus a limited number of other changed objects.
+        """
         known, shown = snapshot.containers if name is Kind.CONTAINER else snapshot.services, self.interest.visible
         kind.maybe_urgent = {id for id in kind.maybe_urgent if id not in known or id[:ID_LENGTH] in shown}
         return {*islice(kind.dirty, MAX_IDS_IN_FLOOD), *kind.maybe_urgent}
@@ -252,7 +262,7 @@ class QuerySchedule:
     def background_interval(self) -> float:
         """Minimum seconds between polls of this engine. The more nodes are monitored, the longer the interval.
 
-        It is 0 for the engine that dnet-tui connected to at startup.
+        The interval is 0 for the primary engine, through which dnet-tui reads the swarm.
         """
         return 0.0 if self.primary else SECONDS_PER_ENGINE * self._engine_count()
 
@@ -272,7 +282,10 @@ class QuerySchedule:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether task polling keeps all replica counts fresh, so that services can be polled less often."""
+        """Returns whether the tasks of all services are being polled frequently.
+
+        If so, the replica counts stay current through the tasks, and the service list can be polled less often.
+        """
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest
         if not self.interest.services >= snapshot.services.keys():

@@ -1,8 +1,10 @@
 """Keeps the Docker objects that dnet-tui creates for itself separate from the user's objects.
 
-There are two groups. One is the relay service, a temporary swarm service through which dnet-tui reaches nodes without
-SSH, with its networks, configs and containers. The other is the Docker configs in which dnet-tui stores each stack's
-deploy history (revisions) and deploy lock.
+There are two groups of such objects:
+
+- The relay service and its networks, configs and containers. This temporary swarm service lets dnet-tui reach
+  nodes without SSH.
+- The Docker configs in which dnet-tui stores each stack's deploy history (revisions) and deploy lock.
 """
 
 from __future__ import annotations
@@ -26,10 +28,10 @@ _FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks", Kind.CONFIG: 
 
 
 def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
-    """Returns a list response without the services, networks and configs that dnet-tui created for its own use.
+    """Filters dnet-tui's internal services, networks and configs out of ``listing``, a list of objects from the engine.
 
-    Those objects are stored separately in ``draft``, the snapshot being built, so that they do not appear in the user's
-    lists.
+    Returns the filtered listing, which is what the user sees. The internal objects are stored separately in ``draft``,
+    the snapshot being built.
     """
     kind = listing.kind
     if kind not in _KINDS:
@@ -107,10 +109,11 @@ def forget_relays(draft: SnapshotDraft) -> None:
 def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
     """Returns whether a Docker event is a side effect of dnet-tui's own access to a node, and should be ignored.
 
-    This covers the containers, images and overlay network of the relay service (the temporary swarm service that
-    reaches nodes without SSH), and execs in dnet-tui's helper containers.
+    To reach a node without SSH, dnet-tui starts a temporary swarm service, the relay service. Events about its
+    containers, images and overlay network are ignored. So are execs in dnet-tui's helper containers.
 
-    Also records the IDs of those containers and images in ``draft``, because some later events contain only the ID.
+    Some later events contain only an ID. The IDs of these containers and images are therefore stored in ``draft``, the
+    snapshot being built.
     """
     attributes, ids = event.attributes, draft.field("relay_ids")
     if event.type == "container":
@@ -149,10 +152,9 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
 
 
 def _has_relay_name(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether an event is about a service, network or config named ``dnet-tui-relay-*`` that dnet-tui created
-    for itself.
+    """Returns whether an event is about one of dnet-tui's internal services, networks or configs.
 
-    The name is checked because these events carry no labels. An object that is already known as one of the user's
-    objects does not count.
+    These events carry no labels, so the object is recognized by its name, ``dnet-tui-relay-*``. Returns ``False`` if
+    the object is already known to belong to the user.
     """
     return event.name.startswith(NAME_PREFIX) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None

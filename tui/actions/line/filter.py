@@ -64,9 +64,10 @@ class Filter(Struct, frozen=True):
     """
 
     def broader_predicate(self, other: Filter | None) -> Test | None:
-        """Returns ``other.predicate`` if this filter is a narrower search, as ``web`` is of ``we``.
+        """Returns the predicate of the filter ``other`` if that filter matches every row that this filter matches.
 
-        The caller can then skip the rows that ``other`` already ruled out.
+        For example, the filter ``we`` matches every row that ``web`` matches. The caller can then skip the rows that
+        ``other`` has already rejected. Returns ``None`` in all other cases, and for filters that are not plain words.
         """
         if other is None or not (self.plain and other.plain):
             return None
@@ -181,9 +182,10 @@ def split(text: str) -> list[str]:
 
 
 def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
-    """Returns ``(search, error)`` for one word that the user typed in a filter.
+    """Compiles one word of a filter, which may be a regular expression. Returns (match function, error message).
 
-    Call ``search(text, text.lower())`` to test whether ``text`` matches the word.
+    Call the function as ``match(text, text.lower())``. The error message is empty unless the word is an invalid regular
+    expression.
     """
     error = ""
     exact = word != word.lower()
@@ -200,16 +202,20 @@ def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
 
 
 def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
-    """Returns a predicate that matches the letters in a row's name, in order, with anything between them."""
+    """Returns a predicate that fuzzy-matches a row's name.
+
+    The name must contain all characters of ``letters`` in order, but other characters may come between them.
+    """
     pattern = re.compile(".*?".join(map(re.escape, letters)), re.IGNORECASE if letters == letters.lower() else 0)
     name = next((column for column in spec.columns if column.id == "name"), spec.columns[0])
     return lambda row, ctx: pattern.search(_text(name, row, ctx)) is not None
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
-    """Returns (match function, error message) for the value in a filter such as ``node=worker-1``.
+    """Compiles the value of a ``field=value`` filter. Returns (match function, error message).
 
-    ``worker-1`` does not match ``worker-10`` unless ``open_end`` is true.
+    A plain value must match a whole word: ``worker-1`` does not match ``worker-10``. With ``open_end=True``, the value
+    may also match the start of a word.
     """
     if not value or _REGEX.search(value):
         return _matcher(value)
@@ -264,7 +270,11 @@ def _unknown(what: str, name: str, spec: TableSpec[Any], valid: Iterable[str]) -
 
 
 def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
-    """Parses a filter such as ``cpu>50%`` into (metric name, function that tests a row, error message)."""
+    """Parses a filter term that compares a metric with a number, such as ``cpu>50%``.
+
+    Returns (metric name, row predicate, error message). The predicate is ``None`` if the term is not a comparison, or
+    if the table has no such metric.
+    """
     match = _MEASURE.fullmatch(term)
     if match is None:
         return "", None, ""
@@ -326,9 +336,10 @@ def _label(value: str, open_end: bool) -> Test:
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
-    """Returns a ``label=`` filter for rows whose labels are one string, such as ``env=prod tier=web``.
+    """Returns the predicate for a ``label=`` filter, for rows that store all their labels in one string.
 
-    ``open_end`` matches by prefix, so that ``env=pr`` finds ``env=prod``.
+    ``read(row, ctx)`` returns that string, such as ``env=prod tier=web``. With ``open_end=True``, ``value`` matches as
+    a prefix, so ``env=pr`` finds ``env=prod``.
     """
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "
@@ -362,7 +373,10 @@ class _Haystack:
         return whole, lowered
 
     def _invalidate(self, snapshot: Snapshot) -> None:
-        """Clears the cache if it may be stale. For example, task rows show node names, so a node change clears it."""
+        """Discards the cached search text of all rows if other objects that the table displays have changed.
+
+        For example, task rows display node names, so their text must be rebuilt when a node changes.
+        """
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         self._texts = _TEXTS.get(snapshot, (self._spec, *maps), dict)

@@ -15,9 +15,11 @@ MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 
 
 def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], ...]:
-    """Returns completions for a local path, such as ``("stacks/", "directory")`` for ``sta``.
+    """Returns (path, description) completions for a partly typed local path.
 
-    Expands ``~``, because no shell will.
+    For example, ``sta`` may give ``("stacks/", "directory")``. If ``suffixes`` is given, only directories and files
+    with one of those endings are offered. A leading ``~`` is expanded here, because the path never passes through a
+    shell.
     """
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):

@@ -121,12 +121,12 @@ def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
         )
         out += _fact("settings", line(settings, keys((_key(ctx, "settings", "E"), "edit"))), room)
         if swarm.root_rotation:
-            out += _fact("authority", line(bullet("changing"), "rotation in progress"), room)
+            out += _fact("root CA", line(bullet("changing"), "rotation in progress"), room)
         elif swarm.ca_expires is not None:
             left = swarm.ca_expires - ctx.now
             style = "warn" if left < 30 * 86400 else ""
             valid = f"valid for {duration(left)}   " if left > 0 else "expired   "
-            out += _fact("authority", line((valid, style), keys((_key(ctx, "authority", "A"), "rotate"))), room)
+            out += _fact("root CA", line((valid, style), keys((_key(ctx, "authority", "A"), "rotate"))), room)
     leave = line("remove this node from the swarm   ", keys((_key(ctx, "leave", "X"), "show plan")))
     return out + _fact("leave", leave, room)
 

@@ -47,7 +47,10 @@ def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx:
 
 
 def _state(task: Task, ctx: RenderContext) -> Line:
-    """Formats the task's state: ``✗ failed, exit 1, after 4 s``."""
+    """Formats a task's state with its exit code and duration, such as ``✗ failed, exit 1, after 4 s``.
+
+    For a failed task, the duration is the time from creation to failure. Otherwise it is the time in the current state.
+    """
     parts = [f"exit {task.exit_code}" if task.exit_code and task.is_over else ""]
     at = state_time(task)
     if task.failed and task.created and at >= task.created:
@@ -74,7 +77,11 @@ def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[
 
 
 def rollout_command(run: Rollout) -> str:
-    """Returns the docker command to show in a rollout's details, such as ``docker service rollback web``."""
+    """Returns the docker command to show in the detail pane of a rolling update.
+
+    For a manual rollback or an image update, this is the command that would start it. In other cases it is ``docker
+    service ps``.
+    """
     name = run.service.name
     if run.phase.is_rollback and run.sides.manual:
         return command_line("docker service rollback", name)
@@ -119,7 +126,7 @@ def policy_block(sheet: Sheet, run: Rollout) -> None:
     sheet.fact("monitor", f"each new task for {duration(config.monitor)}" if config.monitor else "off")
     sheet.fact("on failure", _on_failure(run))
     if _can_roll_back(run):
-        sheet.section("If it rolls back", _rollback_preview(run), right=sheet.ctx.key_hint("^l", "now"))
+        sheet.section("If it rolls back", _rollback_preview(run), right=sheet.ctx.key_hint("^l", "roll back now"))
 
 
 def _on_failure(run: Rollout) -> str:

@@ -35,7 +35,10 @@ _RESTART = (
 
 
 def node_id(view: FormView) -> str:
-    """Returns the ID of the node chosen in the form. An empty result means the engine that dnet-tui is connected to."""
+    """Returns the ID of the node that the form's node field names, or an empty string if the field names no known node.
+
+    Callers treat an empty ID as the engine that dnet-tui is connected to.
+    """
     node = find_node(view.ctx.snapshot, view.text("node")) if view.text("node") else None
     return node.id if node is not None else ""
 
@@ -83,9 +86,10 @@ def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def node_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the form's node field, such as ``3 eligible`` (nodes that can run the container).
+    """Returns the hint beside the form's node field.
 
-    If the field is empty, the hint is ``this node`` or ``this engine``.
+    The hint counts the nodes that can run the container: ``3 eligible``. If the field is empty, the hint is ``this
+    node`` or ``this engine``.
     """
     nodes = _nodes(view)
     if not view.text("node"):
@@ -125,7 +129,7 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def name_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the container name field, such as ``✓ free on worker-3``."""
+    """Returns the hint that confirms that the typed container name is unused, such as ``✓ free on worker-3``."""
     if not view.list("name"):
         return quiet("random if empty")
     node = _node(view)
@@ -165,7 +169,7 @@ def network_hint(view: FormView) -> Line | None:
 
 
 def publish_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the published ports field, such as ``✓ on worker-3 only``."""
+    """Returns a hint that names the node on which the ports will be published, such as ``✓ on worker-3 only``."""
     if not view.is_valid("publish"):
         return None
     node = _node(view)
@@ -173,7 +177,10 @@ def publish_hint(view: FormView) -> Line | None:
 
 
 def publish_offer(view: FormView) -> FieldOffer | None:
-    """Suggests a free host port for the first ``--publish`` value in the form whose port is already taken."""
+    """Suggests a free host port if the form publishes a port that is already in use.
+
+    If several ports are in use, the suggestion replaces only the first.
+    """
     texts, published = list(view.list("publish")), relations(view.snapshot).ports
     for port in _ports_taken(view, view.snapshot.node_id):
         free = next_free_port(port + 1, "tcp", published)
@@ -198,7 +205,7 @@ def restart_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def restart_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the restart policy field, such as ``never restarted``."""
+    """Returns a hint that explains the chosen restart policy, such as ``never restarted`` for ``no``."""
     about = dict(_RESTART).get(view.text("restart") or "no", "")
     return quiet(about.partition(",")[0]) if about else None
 

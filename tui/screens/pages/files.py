@@ -303,9 +303,10 @@ class FilesPage(ListPage):
         self._reload()
 
     async def _write(self, container: Container, old: FileContent, text: bytes) -> str:
-        """Saves an edited file in the container, asking first if someone else has changed it since ``old`` was read.
+        """Saves ``text`` as the new content of a file in the container. ``old`` is the file as it was before editing.
 
-        Returns a warning about how the file was saved; usually empty. Raises ``Declined`` if the user cancels.
+        If someone else has changed the file meanwhile, asks before overwriting it. Raises ``Declined`` if the user
+        cancels. Returns a warning for the user, or an empty string.
         """
         ui = self.ui
         changer = ui.change_flow.changer
@@ -335,9 +336,10 @@ def _difference(old: bytes, now: bytes) -> tuple[str, ...]:
 
 
 def _save_to_temp(path: str, text: bytes) -> str:
-    """Saves ``text`` to a private temporary file and returns that file's path.
+    """Saves the user's edits to a private temporary file, and returns the temporary file's path.
 
-    Used when writing to ``path`` has failed, so that the user's edits are not lost.
+    Used when the edited file was not written back to its container. ``path`` is the file's path in the container; the
+    temporary file is named after it.
     """
     handle, name = tempfile.mkstemp(prefix=f"{Path(path).name[:100]}.")
     with os.fdopen(handle, "wb") as file:

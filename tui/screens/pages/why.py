@@ -1,4 +1,4 @@
-"""Page that explains why an object has a problem."""
+"""Page that explains why a Docker object, such as a service, is unhealthy."""
 
 from __future__ import annotations
 

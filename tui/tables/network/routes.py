@@ -60,10 +60,12 @@ def _rows(snapshot: Snapshot, files: StaticFiles) -> Iterator[RouteRow]:
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> tuple[()] | None:
-    """Returns ``None`` if ``changes`` may affect proxy routes, so that all rows are rebuilt; otherwise ``()``.
+    """Decides whether the table of reverse proxy routes must be rebuilt after ``changes``.
 
-    Tasks change often, so the tasks and containers of services that publish no ports are ignored. Such a service is
-    assumed not to be a reverse proxy.
+    Returns ``None`` to rebuild all rows, or ``()`` to rebuild nothing.
+
+    A service that publishes no ports is assumed not to be a reverse proxy. Changes to its tasks and containers are
+    ignored, which avoids frequent rebuilds.
     """
 
     def matters(key: Key) -> bool:

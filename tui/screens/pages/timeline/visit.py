@@ -27,9 +27,9 @@ class VisitUi(TimelineUi, Protocol):
 async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Callable[[], bool]) -> None:
     """Loads the incidents that occurred since the user last viewed this cluster, and passes them to ``show``.
 
-    Once ``is_shown()`` confirms that they have been on screen, keeps saving the time of the user's last activity, until
-    the cluster is closed. Only key presses count as activity, because nobody is looking at a screen that is left open
-    overnight.
+    Then keeps saving the time of the user's latest key press as the new "last viewed" time, until the cluster is
+    closed. Key presses are used because the UI may be left open overnight with nobody watching. Nothing is saved until
+    ``is_shown()`` reports that the incidents have been on screen.
     """
     session = ui.session
     await until_loaded(ui)
