@@ -10,7 +10,10 @@ from backends.errors import BackendError
 
 
 class FailingTransport(NodeLink):
-    """Placeholder connection for an invalid engine address. Opening it raises ``error`` for the UI to display."""
+    """Placeholder connection for an invalid engine address.
+
+    Opening it raises the exception that was passed to the constructor. The UI then displays that exception.
+    """
 
     def __init__(self, endpoint: str, error: BackendError) -> None:
         self.endpoint = endpoint

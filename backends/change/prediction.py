@@ -93,11 +93,17 @@ class _Predictor:
         """
 
     async def of_steps(self) -> list[list[PredictedEffect]]:
-        """Predicts the direct effects of each API call, such as stopping a task. Returns one list per call."""
+        """Returns one list of predicted effects for each API call of the docker command.
+
+        Only direct effects are included, such as a task that the call stops.
+        """
         return [[] if step.reads else await self._effects(step) for step in self._steps]
 
     def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
-        """Returns whether a docker command may have side effects on tasks, such as letting a pending one start."""
+        """Returns whether the docker command may have side effects on tasks. For example, a pending task may start.
+
+        ``steps`` has the direct effects of each of the command's API calls.
+        """
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
     def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
@@ -140,10 +146,10 @@ class _Predictor:
         return await self._with_volumes(effects, self._starting(effects))
 
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
-        """Returns ``effects`` plus the volume-related effects of starting new tasks for the services in ``starting``.
+        """Predicts what happens to volumes when services start new tasks. Returns ``effects`` plus these predictions.
 
-        These are the volumes that the tasks will create, and warnings that a volume's existing data is on a different
-        node.
+        ``starting`` lists the services. The predictions cover new volumes, image pulls, and volumes whose existing data
+        is on a different node.
         """
         for service in starting:
             effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
@@ -151,7 +157,12 @@ class _Predictor:
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Adds a docker command's side effects to its prediction, such as a pending task that can now start."""
+        """Adds the docker command's side effects to the prediction. For example, a pending task may now be able to
+        start.
+
+        ``steps`` has the direct effects of each of the command's API calls. The side effects are added to the last call
+        that changes something.
+        """
         services, snapshot = self._services, self._snapshot
         writes = [index for index, step in enumerate(self._steps) if not step.reads]
         direct = [effect for effects in steps for effect in effects]
@@ -246,10 +257,10 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """Records that a container on this node joins or leaves ``networks``.
+        """Records that a container joins or leaves ``networks`` on the node that dnet-tui is connected to.
 
-        If any of them is a swarm network, Swarm may then re-check every task on the node and reject some, so the node
-        is added to ``_written_nodes``.
+        This matters only for swarm networks. Swarm may then recheck every task on the node, and reject some of those
+        tasks.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):
@@ -365,9 +376,10 @@ class _Predictor:
 
 
 async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:
-    """Changes a prediction from "removed" to "kept" if the network, secret or config is still in use.
+    """Corrects the prediction that a network, secret or config will be removed, if that object is still in use.
 
-    Services in ``stacks`` do not count, because they are being removed too.
+    The corrected prediction says that the object is kept. ``stacks`` names the stacks that are being removed. Their
+    services do not count as using the object.
     """
     if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
         return effect

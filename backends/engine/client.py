@@ -153,7 +153,7 @@ class SdkEngine:
         self.api_version, self._version_body = api_version(body), body
 
     async def info(self) -> EngineInfo:
-        """Fetches ``GET /info``. The engine version in the result comes from the last ``connect``."""
+        """Fetches ``GET /info``. The engine's version is not fetched again: it was stored by the ``connect`` method."""
 
         def parse(body: bytes, date: str, sent: float) -> EngineInfo:
             info = decode.engine_info(body, self._version_body)
@@ -384,9 +384,10 @@ class SdkEngine:
         return await self._fetch_timed(path, limit, lambda body, date, sent: parse(body), prefix=prefix)
 
     async def _fetch_timed(self, path: str, limit: float, parse: _Decoder[_T], *, prefix: bool = True) -> _T:
-        """Sends a ``GET`` and returns ``parse(body, date_header, time_sent)``.
+        """Sends a ``GET`` request and returns ``parse(body, date_header, time_sent)``.
 
-        The two times let the caller work out how far off the engine's clock is.
+        ``date_header`` is the response's ``Date`` header. ``time_sent`` is this machine's time when the request was
+        sent. By comparing them, the caller can measure the offset of the engine's clock.
         """
         prefetched = self._prefetch
         if prefetched is not None and prefetched.socket_path == self.link.socket_path and prefetched.has(path):
@@ -467,11 +468,13 @@ class SdkEngine:
         *,
         interrupt: bool,
     ) -> EngineResponse:
-        """Builds a request with the Docker SDK on a worker thread, and sends it by running ``send(request,
-        seconds_left)`` on the event loop.
+        """Builds an Engine API request with the Docker SDK, sends it, and returns the response.
 
-        If this call is cancelled or times out before the request is sent, the request is dropped. With ``interrupt``, a
-        request that is already in flight is aborted too.
+        The SDK runs on a worker thread. The request is sent on the event loop, by calling ``send(request,
+        seconds_left)``.
+
+        If this method is cancelled or times out, a request that has not been sent yet is dropped. If ``interrupt`` is
+        true, a request that is already in flight is aborted too.
         """
         if not self._sdk_loaded:
             await self._helpers.compute(partial(importlib.import_module, "backends.engine.sdk"))
@@ -493,10 +496,10 @@ class SdkEngine:
     async def _stream(
         self, what: str, response: OpenResponse, parser: Parser[_T], shape: _Shape[_T, _B], capacity: int
     ) -> AsyncIterator[AsyncIterator[_B]]:
-        """Yields an iterator over batches of the items in a streaming response, and closes the response afterwards.
+        """Yields an iterator over batches of the items in a streaming response. Closes the response afterwards.
 
-        ``what`` names the stream in error messages. If it is ``"events"``, items are never dropped, and the end of the
-        stream counts as a lost connection.
+        The argument ``what`` is the stream's name for error messages. The stream named ``"events"`` is special: its
+        items are never dropped, and its end counts as a lost connection.
         """
         from backends.engine.streams import Batches, Channel, Reader
 

@@ -87,7 +87,7 @@ class Caller(Protocol):
         """Negotiated API version."""
 
     async def request(self, method: str, path: str, *, body: Json = None, timeout: float | None = None) -> Json:
-        """Sends an Engine API request without the SDK, and returns the decoded response."""
+        """Sends an Engine API request and returns the decoded response. The Docker SDK for Python is not used."""
 
 
 class HijackedExec:
@@ -113,10 +113,10 @@ class HijackedExec:
         self._listeners.append(listener)
 
     async def read_shell_name(self, container_id: str, user: str) -> bool:
-        """Reads which shell was started, and stores its name in ``self.command``.
+        """Finds out which shell this ``docker exec`` has started, and stores the shell's name in ``self.command``.
 
-        ``_EXEC_SHELL_SCRIPT`` prints the shell's path and process ID as the first line. Returns ``False`` if that line
-        is not a known shell.
+        The exec must be running ``_EXEC_SHELL_SCRIPT``, whose first line of output is the shell's path and process ID.
+        Returns ``False`` if that line does not name a known shell.
         """
         output = b""
         try:
@@ -318,7 +318,7 @@ async def attach(engine: Caller, container_id: str, *, kill: bool) -> AttachedCo
 
 
 async def start(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec:
-    """Starts the command of ``request``, or else the first available shell.
+    """Starts a command in a container, like ``docker exec``. If ``request.command`` is empty, starts a shell.
 
     Raises ``NoShell``, ``NotFound``, ``Conflict`` (the container is not running) and other engine errors.
     """
@@ -360,9 +360,10 @@ async def _start_shell_directly(engine: Caller, container_id: str, request: Exec
 
 
 async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> str:
-    """Returns the first of bash, ash and sh that runs in a container. Raises ``NoShell``.
+    """Returns the first of bash, ash and sh that runs in a container. Raises ``NoShell`` if none of them runs.
 
-    One exec of ``sh`` is enough for nearly all containers; without ``sh``, each shell is tried in turn.
+    A small ``sh`` script normally checks all three in a single ``docker exec``. If that script fails, each shell is
+    tried with its own exec.
     """
     names = " || ".join(f"{name} -c 'command -v {name}' 2>/dev/null" for name in SHELLS)
     code, output = await _probe(engine, container_id, ("sh", "-c", names), user)
@@ -386,7 +387,10 @@ async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> st
 
 
 async def _probe(engine: Caller, container_id: str, command: tuple[str, ...], user: str) -> tuple[int, str]:
-    """Runs a short command in a container; returns (exit code, output), with code 127 if it is not found."""
+    """Runs a short command in a container, and returns (exit code, output).
+
+    The exit code is 127 if the container has no such command.
+    """
     request = ExecRequest(command, tty=False, stdin=False, user=user)
     try:
         async with asyncio.timeout(_PROBE_LIMIT):

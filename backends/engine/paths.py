@@ -63,8 +63,10 @@ def request_name(method: str, path: str) -> str:
 
 
 def stream_use(target: str) -> StreamUse:
-    """Classifies a request by its URL as short-lived, long-lived (``docker logs -f``) or optional (events and stats
-    streams).
+    """Classifies an Engine API request by its URL. The class sets its priority when few connections are available.
+
+    Most requests are ``SHORT``. Long-lived requests, such as ``docker logs -f``, are ``LONG``. Event and stats streams
+    are ``SPARE``, which means that they may be dropped.
     """
     path, _, query = target.partition("?")
     if path.endswith("/events"):
@@ -94,11 +96,12 @@ def listing(kind: Kind) -> str:
 
 
 def inspection(key: Key) -> str:
-    """Returns the path and query for inspecting an object. Raises ``Unsupported`` for stacks, which exist only as
-    labels on other objects.
+    """Returns the Engine API path for inspecting an object, such as ``/containers/ID/json``.
+
+    Raises ``Unsupported`` for a stack, which exists only as labels on other objects.
     """
     if key.kind not in _INSPECTIONS:
-        raise Unsupported(f"The engine cannot inspect a {key.kind.value}: it exists only as labels on other objects.")
+        raise Unsupported(f"Docker cannot inspect a {key.kind.value}; inspect its services or containers instead.")
     # An image's name may contain slashes, which its route accepts unquoted.
     name = local_name(key)
     safe = quote(name, safe=":@/") if key.kind is Kind.IMAGE and ".." not in name else segment(name)
@@ -146,7 +149,10 @@ def local_name(key: Key) -> str:
 
 
 def path_template(path: str) -> str:
-    """Returns ``path`` without its query and with IDs replaced (``/networks/{id}``), for request statistics."""
+    """Turns an API path into a template, so that similar requests can be counted together.
+
+    For example, ``/networks/abc?verbose=true`` becomes ``/networks/{id}``.
+    """
     parts = path.partition("?")[0].split("/")
     for index in range(2, len(parts)):
         if parts[index - 1] in _COLLECTIONS and parts[index] not in _ACTIONS:

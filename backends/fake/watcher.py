@@ -82,10 +82,10 @@ class FakeWatcher(FakeProgram):
 
 
 def load_report(world: World, node_id: str, at: float, interval: float, cpu_times: dict[str, int]) -> LoadReport:
-    """Returns a simulated report of the resource usage of a node and its containers at the time ``at``.
+    """Returns a simulated report of the resource usage of a node and its containers. ``at`` is the report's timestamp.
 
-    ``cpu_times`` carries the cumulative CPU times from one call to the next, and is updated in place. Its keys are
-    short container IDs, and ``""`` for the whole node.
+    ``cpu_times`` maps each short container ID to its cumulative CPU time. The key ``""`` stands for the whole node. The
+    dict is updated in place, so pass the same dict on every call.
     """
     node = world.nodes.get(node_id, {}).get("Description", {}).get("Resources", {})
     cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))

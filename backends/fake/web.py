@@ -40,14 +40,18 @@ def routed_service(world: World, host: str) -> Obj | None:
 
 
 def public_addresses(world: World, name: str) -> list[str]:
-    """Simulates public DNS: a host name that Traefik routes resolves to the managers, and any other to nothing."""
+    """Simulates a public DNS lookup of the host ``name``.
+
+    If Traefik has a route for that host in the demo's domain, returns the managers' IP addresses. Otherwise returns an
+    empty list.
+    """
     managers = [node for node in world.nodes.values() if node["Spec"]["Role"] == "manager"]
     is_public = name.endswith(f".{_DOMAIN}") and routed_service(world, name) is not None
     return sorted(node["Status"]["Addr"] for node in managers) if is_public else []
 
 
 def proxy_of(world: World, port: int) -> Obj | None:
-    """Returns the Traefik service that publishes a port."""
+    """Returns the Traefik service that publishes ``port``, or ``None`` if there is no such service."""
     for service in world.services.values():
         is_traefik = service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"].startswith("traefik:")
         if is_traefik and any(entry.get("PublishedPort") == port for entry in service["Endpoint"].get("Ports") or ()):
@@ -82,7 +86,10 @@ def proxied(world: World, proxy: Obj, host: str, connect: Connect) -> ProxiedReq
 
 
 def response(world: World, request: Obj, status: int) -> Obj:
-    """Returns the result of a simulated HTTP test that ended with ``status``, with the TLS certificate for HTTPS."""
+    """Builds the result of a simulated HTTP request, given the response's status code.
+
+    For HTTPS, the result includes the server's TLS certificate.
+    """
     result: Obj = {
         "status": status,
         "received": 5120 if status == 200 else 19,

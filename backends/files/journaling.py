@@ -22,8 +22,9 @@ _T = TypeVar("_T")
 def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
     """Returns the ``docker cp`` command line that copies a file into a container.
 
-    Adds ``-H ssh://NODE`` if the container is on another node. Pass ``-`` as ``source`` if the content does not come
-    from a file on this machine, as when the user saves from the editor.
+    The line includes ``-H ssh://NODE``, unless the container is on the node that dnet-tui is connected to.
+
+    Pass ``-`` as ``source`` if the content does not come from a local file, as when the user saves from the editor.
     """
     snapshot = changer.cluster.snapshot
     node = snapshot.nodes.get(container.node_id)
@@ -35,10 +36,12 @@ def copy_line(changer: Changer, container: Container, source: str, target: str, 
 
 
 async def journaled(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:
-    """Awaits ``work``, which changes a container's files, and adds its start and result to the log of changes.
+    """Runs a change to a container's files, and records that change in dnet-tui's log of changes.
 
-    ``line`` is the equivalent docker command. Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the log
-    cannot be written. Exceptions from ``work`` propagate.
+    ``work`` is the coroutine that makes the change. Its result is returned, and its exceptions propagate. ``line`` is
+    the equivalent docker command.
+
+    Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the log cannot be written.
     """
     swarm, engine = cluster_ids(changer.cluster.snapshot)
     started = changer.now()

@@ -1,4 +1,4 @@
-"""Finds the first place where a test packet was routed the wrong way.
+"""Finds the first place where a packet was routed the wrong way during a connectivity test.
 
 That routing decision is the real cause of the failure, even if something else drops the packet later.
 """
@@ -34,9 +34,10 @@ class _ExpectedExit(NamedTuple):
 
 
 def first_detour(journey: Journey, request: Leg, leg: Leg) -> NetworkFault | None:
-    """Returns the first routing mistake that kept a test packet from reaching its destination, if there is one.
+    """Returns the first routing mistake that kept a test packet from reaching its destination, or ``None``.
 
-    ``leg`` is the path to examine: either ``request``, the path to the server, or the path of the reply.
+    ``request`` is the packet's path to the server. ``leg`` is the path to examine, which is either that same path or
+    the path of the reply.
     """
     return next(filter(None, _detours(journey, request, leg)), None)
 
@@ -65,10 +66,10 @@ def _home(journey: Journey, address: str) -> str:
 
 
 def _rejoins(journey: Journey, request: Leg, transit: Transit, later: Sequence[Transit]) -> bool:
-    """Returns whether a test packet still got closer to its destination after it left the namespace of ``transit``.
+    """Returns whether a test packet got closer to its destination despite taking an unexpected route.
 
-    ``later`` lists the network namespaces that it passed afterwards. If it got closer, the route was not at fault, even
-    if it was unexpected.
+    If so, the route is not at fault. ``transit`` is the packet's pass through the network namespace that chose the
+    route. ``later`` has its passes through the following namespaces.
     """
     here, home = transit.namespace, _home(journey, transit.destination)
     passed = [one.namespace for one in request.transits]

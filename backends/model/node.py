@@ -62,7 +62,7 @@ class Node(Value, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        """Host name, or the short ID if there is none."""
+        """The node's host name. If the host name is empty, the first 12 characters of the node's ID."""
         return self.hostname or self.id[:12]
 
     @property

@@ -1,7 +1,9 @@
 """Labels and names that identify the temporary Docker objects that dnet-tui creates to get access to nodes.
 
-Most belong to the relay service, the temporary swarm service through which dnet-tui reaches nodes without SSH. These
-objects are hidden from lists, and never reported as problems or alarms.
+dnet-tui hides these objects from its lists, and never reports problems or alarms for them.
+
+Most of the objects belong to the relay service. That is a temporary swarm service through which dnet-tui reaches nodes
+when it cannot use SSH.
 """
 
 from __future__ import annotations
@@ -41,5 +43,9 @@ class RelayService(Value, frozen=True, kw_only=True):
 
 
 def is_relay(name: str, labels: Mapping[str, str]) -> bool:
-    """Returns whether dnet-tui created a service, network or config in order to reach nodes without SSH."""
+    """Returns whether the service, network or config with this name and these labels belongs to dnet-tui's relay
+    service.
+
+    The relay service is a temporary swarm service that dnet-tui uses instead of SSH to reach nodes.
+    """
     return RUN_LABEL in labels and name.startswith(NAME_PREFIX)

@@ -84,15 +84,18 @@ _leases = {}  # type: dict[str, float]
 
 
 def hold(name: str, seconds: float) -> "dict[str, Any]":
-    """Keeps the packet capture ``name`` running for ``seconds`` from now; 0 stops it."""
+    """Keeps a packet capture running for ``seconds`` from now. Pass 0 to stop the capture.
+
+    ``name`` identifies the capture.
+    """
     _leases[name] = time.monotonic() + seconds
     return {}
 
 
 def build_filter(port: int, protocol: str, snaplen: int) -> "list[tuple[int, int, int, int]]":
-    """Returns a BPF program that keeps ``snaplen`` bytes of each IP packet to or from ``port`` (0 for all ports).
+    """Returns a BPF program that selects the IP packets to or from ``port``, and the ICMP errors about those packets.
 
-    ICMP errors about such packets are included.
+    Port 0 selects all ports. Each packet is truncated to ``snaplen`` bytes.
     """
     lines = _WITH_PORT if port else _ANY
     labels = {line[0]: at for at, line in enumerate(lines)}
@@ -159,8 +162,8 @@ def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]"
 def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]") -> None:
     """Appends the packets waiting on a container's capture socket to ``records``.
 
-    ``number`` is the container's index in the capture request. Each packet gets a ``RECORD`` header with that index and
-    the packet's direction, time and length.
+    ``number`` is the container's index in the list of containers being captured. Each packet gets a ``RECORD`` header
+    with that index and the packet's direction, time and length.
     """
     for _ in range(_BATCH_SIZE):
         try:
@@ -181,7 +184,8 @@ def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]"
 def _missed(sockets: "dict[socket.socket, int]") -> "dict[int, int]":
     """Returns the number of packets that the kernel dropped on each capture socket since the last call.
 
-    ``sockets`` maps each socket to its container's index in the capture request; the result is keyed by that index.
+    ``sockets`` maps each socket to an index in the list of containers being captured. The result is keyed by that
+    index.
     """
     counts = {}
     for sock, number in sockets.items():

@@ -48,8 +48,9 @@ class TraefikLabels:
     problems: list[RouteProblem] = field(default_factory=list)
 
     def group(self, kind: str, protocol: str = "http") -> dict[str, dict[str, str]]:
-        """Groups the labels of one ``kind`` (``routers``, ``services`` or ``middlewares``) as ``{name: {option:
-        value}}``.
+        """Returns the options of each Traefik router, service or middleware, as ``{name: {option: value}}``.
+
+        ``kind`` is ``routers``, ``services`` or ``middlewares``.
         """
         groups: dict[str, dict[str, str]] = {}
         for key, value in self.values.items():
@@ -95,10 +96,10 @@ def items(text: str) -> tuple[str, ...]:
 
 
 def from_version_1(owner: Workload, labels: Mapping[str, str]) -> tuple[dict[str, str], RouteProblem] | None:
-    """Detects a service that has only Traefik 1 labels, such as ``traefik.frontend.rule``, and translates them.
+    """Translates a service's Traefik 1 labels, such as ``traefik.frontend.rule``, for later Traefik versions.
 
-    Returns the labels with their modern equivalents added, and a problem to report. Returns ``None`` for other
-    services.
+    Returns (the old labels plus their translations, a warning about the old labels). Returns ``None`` if the service
+    has no Traefik 1 ``Host`` rule, or already has ``traefik.http.*`` labels.
     """
     hosts = re.match(r"Host: ?([\w.-]+(?:, ?[\w.-]+)*)", labels.get("traefik.frontend.rule", ""))
     if hosts is None or any(key.lower().startswith("traefik.http.") for key in labels):

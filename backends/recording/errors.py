@@ -26,4 +26,7 @@ class RecordingLocked(RecordingError):
 
 
 class InvalidContent(ValueError):
-    """Stored data breaks a rule of the format. ``Database.transaction`` turns it into ``DamagedRecording``."""
+    """Data in a recording file violates the file format.
+
+    ``Database.transaction`` converts this exception into ``DamagedRecording``.
+    """

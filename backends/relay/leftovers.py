@@ -1,4 +1,7 @@
-"""Finds and removes the services, configs and networks that dnet-tui's relay service has left behind."""
+"""Finds and removes the services, configs and networks that dnet-tui's relay service has left behind.
+
+The relay service is a temporary swarm service that dnet-tui uses instead of SSH to reach nodes.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _IDLE_GRACE = 24 * 3600.0
 
 
 class RelayObject(NamedTuple):
-    """A swarm service, config or network that dnet-tui created for its relay service."""
+    """A temporary swarm service, config or network that dnet-tui created to reach nodes without using SSH."""
 
     collection: str
     id: str
@@ -61,13 +64,18 @@ async def find(engine: Engine) -> list[RelayObject]:
 
 
 async def tasks_of(engine: Engine, service_ids: Sequence[str]) -> list[Task]:
-    """Returns the tasks of the given relay services; ``Engine.list`` hides such tasks. Raises ``BackendError``."""
+    """Returns the tasks of the given services. Raises ``BackendError``.
+
+    Unlike ``Engine.list``, this includes the tasks of dnet-tui's own temporary services.
+    """
     items = await _list(engine, "tasks", service=service_ids) if service_ids else []
     return decode_tasks(json.dumps(items).encode(), with_relays=True)
 
 
 async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject]:
-    """Removes the relay's services, configs and networks that are labelled with one of the IDs in ``runs``.
+    """Removes the services, configs and networks of dnet-tui's relay service (its substitute for SSH).
+
+    Each start of the relay service has an ID. Only the objects labelled with an ID in ``runs`` are removed.
 
     Returns the objects that could not be removed. Raises ``BackendError``.
     """
@@ -88,11 +96,16 @@ async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject
 
 
 def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: bool | None, now: float) -> bool:
-    """Returns whether the relay that created ``objects`` has stopped, so that they can be removed.
+    """Returns whether one run of dnet-tui's relay service (its substitute for SSH) has stopped.
 
-    ``hub_runs`` says whether its relay container on the manager (hub) is running. It is ``None`` if the container is on
-    another manager, where it cannot be inspected. The tasks then decide: a relay task exits when the hub is gone, and a
-    dnet-tui that is still running would soon remove the exited task's service.
+    ``objects`` are the run's services, configs and networks. They can be removed once the run has stopped.
+
+    A run lasts as long as its relay container on a manager. ``hub_runs`` says whether that container is running. It is
+    ``None`` if the container is on another manager and cannot be inspected.
+
+    In that case, the run's tasks are checked instead, because they exit when the container is gone. A running dnet-tui
+    soon removes the service of an exited task. So if that service is still there after a grace period, the run has
+    stopped.
     """
     if hub_runs is not None:
         return not hub_runs
@@ -111,10 +124,12 @@ def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: b
 
 
 async def sweep(engine: Engine, snapshot: Snapshot, *, live: str, ended: Collection[str]) -> list[str]:
-    """Removes the services, configs and networks of relays that have stopped, and returns their names.
+    """Removes what earlier runs of dnet-tui's relay service (its substitute for SSH) have left behind.
 
-    Each start of the relay has an ID. ``live`` is this process's current ID, whose objects are kept, and ``ended`` are
-    its earlier IDs. Raises ``BackendError``.
+    Each run has an ID. ``live`` is the ID of this process's current run, whose objects are kept. ``ended`` has the IDs
+    of this process's earlier runs. Objects of other processes are removed only if their run has stopped.
+
+    Returns the names of the removed services, configs and networks. Raises ``BackendError``.
     """
     runs: dict[str, list[RelayObject]] = {}
     for item in await find(engine):

@@ -1,7 +1,7 @@
-"""Starts and stops dnet-tui's relay service, and decides which nodes may use it.
+"""Starts and stops dnet-tui's relay service, and decides for which nodes it may be used.
 
-The relay service reaches nodes without SSH. The modules that implement it are imported on first use, since most
-sessions never need them.
+The relay service is a temporary swarm service that dnet-tui uses instead of SSH to reach nodes. The modules that
+implement it are imported on first use, since most sessions never need them.
 """
 
 from __future__ import annotations
@@ -51,9 +51,12 @@ class RelayCluster(LinkListener, Protocol):
 
 
 class RelayProvider(LinkProvider):
-    """Creates connections to nodes that use SSH (``logins``), and can fall back to dnet-tui's relay service.
+    """Creates connections to nodes. Each connection uses SSH, and can fall back to dnet-tui's relay service.
 
-    It also implements ``SwarmLink``, the interface for starting and stopping the relay service.
+    The relay service is a temporary swarm service that gives access to a node. This class also implements
+    ``SwarmLink``, the interface for starting and stopping that service.
+
+    ``logins`` provides the SSH connections.
     """
 
     def __init__(
@@ -149,10 +152,11 @@ class RelayProvider(LinkProvider):
     # -- for the cluster --------------------------------------------------------------------------------
 
     def on_changes(self, changes: Changes) -> None:
-        """Handles a change in the cluster's state.
+        """Reacts to a change in the cluster's state.
 
-        Retries a failed relay connection if the state of its node or of the manager has changed, and removes services
-        that stopped relays have left behind.
+        If a node could not be reached through dnet-tui's relay service (its substitute for SSH), the connection is
+        retried when the state of the node or the manager changes. Services left over from earlier runs of the relay
+        service are removed.
         """
         snapshot = self._cluster.snapshot
         if Kind.NODE in changes.kinds and snapshot.nodes:
@@ -197,8 +201,8 @@ class RelayProvider(LinkProvider):
             return image
         if plans[0].problem:
             raise RelayFailed(plans[0].problem, plans[0].hint)
-        hint = "To allow the pull, end the relay service and start it again."
-        raise RelayFailed("would have to pull an image", hint, detail=plans[0].image)
+        hint = "End the relay service, start it again, and approve the pull when asked."
+        raise RelayFailed("needs an image pull that you have not approved", hint, detail=plans[0].image)
 
     async def connect(
         self, node_id: str, image: str, route: Route, on_stall: Callable[[], None]
@@ -227,10 +231,12 @@ class RelayProvider(LinkProvider):
         return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")
 
     async def run_for(self, node_id: str) -> tuple[Node, RelayRun]:
-        """Returns the node, and the ``RelayRun`` with which to start a relay task on it.
+        """Prepares to start dnet-tui's relay service (its substitute for SSH) on a node.
 
-        Creates a new ``RelayRun`` if none is active. Raises ``BackendError``, for example if the user has not allowed
-        the relay on this node.
+        Returns the node and the ``RelayRun``, the object that manages the service until it stops. Creates a new
+        ``RelayRun`` if none is active.
+
+        Raises ``BackendError``, for example if the user has not allowed the relay service on this node.
         """
         from backends.ssh import library
 
@@ -281,9 +287,10 @@ class RelayProvider(LinkProvider):
         return tuple(planning.plan(nodes[id], by_node[id], self._policy.image, prefer) for id in ids if id in nodes)
 
     def _record_start(self, node_ids: Iterable[str]) -> None:
-        """Writes to the log of changes that the relay service is starting on these nodes.
+        """Records in the log of changes that dnet-tui is starting its relay service (its substitute for SSH) on these
+        nodes.
 
-        Other nodes on which it is starting at the same time are included in the same entry.
+        If the service is starting on other nodes at the same time, the log entry includes those nodes too.
         """
         if self._started.keys() >= set(node_ids):
             return
@@ -295,11 +302,13 @@ class RelayProvider(LinkProvider):
         self._record("start", new.values())
 
     async def _finish(self, *, wait: bool) -> str:
-        """Stops the relay service, removes its swarm objects, and writes that to the log of changes.
+        """Stops dnet-tui's relay service (its substitute for SSH), and removes its services, configs and network.
 
-        Returns an error message if the removal failed or could not be confirmed, else ``""``. The overlay network can
-        be removed only a few seconds after its tasks. Without ``wait``, the relay container on the manager does that
-        later.
+        The stop is recorded in the log of changes. Returns an error message if the removal failed or could not be
+        confirmed, otherwise ``""``.
+
+        The overlay network cannot be removed until a few seconds after its tasks are gone. If ``wait`` is false, this
+        method returns early, and the relay's container on the manager removes the network later.
         """
         run, names, self._run, self._started = self._run, self._started.values(), None, {}
         if run is None:

@@ -24,14 +24,17 @@ _MIN_WINDOW, _FIRST_WINDOW, _MAX_WINDOW = 16 << 10, 64 << 10, 4 << 20
 
 
 def next_window(window: int, used: int, headroom: float, opposite: int = 0) -> int:
-    """Returns the new window size, the number of bytes that may be in flight in one direction of an SSH connection.
+    """Returns the new window size: the number of bytes that may be in flight in one direction of an SSH connection.
 
-    ``used`` bytes were in flight during the last round trip. ``headroom`` is the allowed delay divided by the measured
-    delay, so the window grows if it is above 1, and shrinks if it is below.
+    ``window`` is the current size. ``used`` is the number of bytes in flight during the last round trip. ``opposite``
+    is the same number for the other direction. ``headroom`` is the allowed queueing delay divided by the measured
+    delay.
 
-    A window that is hardly used keeps its size. It at most doubles, because a traffic shaper lets short bursts through
-    at full speed. It is never less than a quarter of ``opposite``, the bytes in flight in the other direction, because
-    those may have caused the delay.
+    The window grows if ``headroom`` is above 1, and shrinks if ``headroom`` is below 1. A window that is hardly used
+    keeps its size.
+
+    The size at most doubles per call, because a traffic shaper lets short bursts through at full speed. The size never
+    falls below a quarter of ``opposite``, because traffic in the other direction may have caused the delay.
     """
     fitting = min(window, used) * min(headroom, 2.0)
     if headroom >= 1 or used < window / 4:
@@ -40,9 +43,9 @@ def next_window(window: int, used: int, headroom: float, opposite: int = 0) -> i
 
 
 class Pacer:
-    """Limits the data in flight on one SSH connection, so that a large transfer does not delay the other channels.
+    """Limits the data in flight on one SSH connection, so that a large transfer on one channel does not delay the rest.
 
-    It counts the bytes of all channels, and adapts the send and receive windows to the measured round-trip time.
+    The bytes of all channels are counted together. The send and receive windows adapt to the measured round-trip time.
     """
 
     def __init__(self, connection: SSHClientConnection) -> None:
@@ -78,10 +81,10 @@ class Pacer:
         self._probe_if_due()
 
     def holds(self, position: int, wake: asyncio.Event) -> bool:
-        """Returns whether a channel must wait before writing again, because too much sent data is unacknowledged.
+        """Returns whether an SSH channel must wait before writing again, because too much sent data is unacknowledged.
 
-        ``position`` is the value that ``on_sent`` returned for the channel's earlier write. If the channel must wait,
-        the event ``wake`` is set at the next acknowledgement.
+        ``position`` is the connection's total of bytes sent, as ``on_sent`` returned it after a recent write on this
+        channel. If the channel must wait, the event ``wake`` is set at the next acknowledgement.
         """
         if is_ahead := position - self._confirmed > self._send_window:
             self._waiting.append(wake)

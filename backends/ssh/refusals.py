@@ -55,7 +55,10 @@ class Refusals(dict[SshTarget, Refusal]):
 
 
 class HostKeyPrompter:
-    """Prompts about unknown host keys, once per host and key, however many connections need it."""
+    """Asks the user whether to trust unknown SSH host keys.
+
+    If several connections meet the same key of the same host, the user is asked only once.
+    """
 
     def __init__(self, answers: Answers, known_hosts: KnownHosts) -> None:
         self._answers, self._known_hosts = answers, known_hosts

@@ -1,7 +1,7 @@
 """Alarm rules, and the pure state machine that fires and resolves alarms.
 
 A rule is triggered by a Docker event or by a ``Finding``, which is a problem shown in the UI's "Needs attention" list.
-An alarm triggered by a ``Finding`` reuses its message.
+In the second case, the alarm shows the message of the ``Finding``.
 
 To add an alarm, add a ``Rule``. If nothing detects the problem yet, also add a ``Finding`` with a new ``check`` name in
 ``backends.state.findings``.
@@ -273,9 +273,10 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
 
 
 def mute(state: Alarms, alarm: Alarm, until: float | None = None) -> Alarms:
-    """Mutes an alarm until the time ``until``. A time in the past unmutes the alarm.
+    """Mutes an alarm, and returns the new alarm state.
 
-    If ``until`` is ``None``, the alarm stays muted until its problem is resolved.
+    ``until`` is the time at which the muting ends. A time in the past unmutes the alarm. ``None`` mutes the alarm until
+    its problem is resolved.
     """
     if (existing := state.current.get(alarm.id)) is not None:
         state = replace(state, current={**state.current, alarm.id: replace(existing, muted=until is None)})
@@ -293,9 +294,10 @@ def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) 
 
 
 def _merge(old: Alarm, new: Alarm) -> Alarm:
-    """Updates the alarm ``old`` with ``new``, a later report of the same problem.
+    """Merges two alarms about the same problem, and returns the result. ``new`` is the later of the two.
 
-    A warning that becomes an error can alert the user again.
+    The result normally counts as the old alarm with updated details. If a warning has become an error, the result
+    counts as a new alarm, so that the user can be notified again.
     """
     if not old.reason:
         return new
@@ -352,7 +354,8 @@ def _oldest_failure(key: Key, snapshot: Snapshot, now: float) -> float | None:
 def _oom_alarm(event: Event, snapshot: Snapshot, first_read: float, now: float) -> Alarm:
     """Builds the alarm for an OOM-killed container.
 
-    All tasks of a service share one alarm, since each restart is a new task.
+    If the container belongs to a service, the alarm is about the service. Swarm creates a new task for each restart, so
+    repeated kills would otherwise each get their own alarm.
     """
     service = event.attributes.get("com.docker.swarm.service.id", "")
     at = min(event.at, now)

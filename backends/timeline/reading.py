@@ -1,4 +1,8 @@
-"""Fetches the data for a timeline: events, tasks and logs from the cluster, and dnet-tui's journal and recording."""
+"""Fetches the data for the timeline, which shows what has happened in the cluster.
+
+Events, tasks and logs come from the cluster. Further sources are dnet-tui's log of its own changes (the journal) and
+its recording of the cluster's history.
+"""
 
 from __future__ import annotations
 
@@ -50,15 +54,17 @@ async def read_timeline(
     timeout: float = 20.0,
     clock: Callable[[], float] = time.time,
 ) -> AsyncGenerator[Timeline, None]:
-    """Yields the timeline from ``since`` to ``until`` repeatedly, more complete each time as further nodes respond.
+    """Reads what happened in the cluster between ``since`` and ``until``, and yields it as a ``Timeline``.
 
-    The first result comes as soon as the engine that dnet-tui is connected to has responded. In the last one,
-    ``pending`` is empty.
+    The first timeline is yielded as soon as the engine that dnet-tui is connected to has responded. More complete
+    timelines follow as other nodes respond. In the last one, ``Timeline.pending`` is empty.
 
-    Only existing connections to nodes are used, so this never prompts the user or starts dnet-tui's relay service. If
-    ``node_logs`` is false, it neither waits for nodes that are still connecting nor runs commands on any node. A source
-    that cannot be read within ``timeout`` seconds is reported in ``Timeline.gaps``. In a replay, only ``recording`` is
-    read.
+    Only existing connections to nodes are used, so this never prompts the user or starts a service. When a recording is
+    being replayed, only ``recording`` is read.
+
+    If ``node_logs`` is false, no commands are run on any node, and nodes that are still connecting are not waited for.
+
+    ``timeout`` is the limit in seconds for each data source. A source that takes longer is listed in ``Timeline.gaps``.
     """
     sources = Sources(
         since=since, until=until, now=clock(), snapshot=cluster.snapshot, live=bool(cluster.engine.api_version)
@@ -112,8 +118,10 @@ def _with_recording(sources: Sources, recording: RecordedHistory) -> Sources:
 
 
 async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, timeout: float) -> Sources:
-    """Returns ``sources`` plus dnet-tui's command journal and, on a manager, the tasks, spec changes and stack
-    revisions.
+    """Reads the timeline data that is not tied to one node, and returns a copy of ``sources`` that includes it.
+
+    ``journal`` is the file in which dnet-tui logs its own changes. If the engine is a manager, the tasks, service spec
+    changes and recorded stack deploys are read too.
     """
     snapshot, since = sources.snapshot, sources.since - _MARGIN
     unread = dict(sources.unread)
@@ -282,7 +290,7 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 async def _buffered_events(engine: Engine, node_id: str, now: float) -> list[Event]:
     """Returns all the past Docker events that an engine still has in memory.
 
-    The ``until`` parameter makes the request end, instead of streaming new events.
+    The request asks only for events up to ``now``. Otherwise the engine would keep streaming new events.
     """
     body = await engine.call("GET", "/events", params={"since": "1", "until": f"{now:.6f}"})
     if isinstance(body, str):  # API 1.52 has another content type

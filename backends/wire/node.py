@@ -60,7 +60,10 @@ _NODES = ListDecoder(_NodeWire)
 
 
 def _address(n: _NodeWire) -> str:
-    """Returns the node's IP address. For a manager that reports none, 0.0.0.0 or 127.0.0.1, uses its Raft address."""
+    """Returns the node's IP address.
+
+    A manager's reported address may be empty, 0.0.0.0 or 127.0.0.1. Its Raft address is then used instead.
+    """
     seen = n.Status.Addr if n.Status else ""
     if seen in ("", "0.0.0.0", "127.0.0.1") and n.ManagerStatus and n.ManagerStatus.Addr:
         raft = n.ManagerStatus.Addr.rpartition(":")[0].strip("[]")

@@ -46,7 +46,8 @@ class Shells:
     def is_busy(self) -> bool:
         """Whether a shell is being opened, or is attached directly to the user's terminal.
 
-        It is ``False`` inside the asyncio task that opens the shell, so that this task can still show its own prompts.
+        No prompts are shown while this is true. The asyncio task that opens the shell may need to prompt the user, so
+        that task always sees ``False``.
         """
         task = self._task
         return task is not None and not task.done() and task is not asyncio.current_task()
@@ -122,7 +123,8 @@ class Shells:
         return workspace.start_task(close(), "close the shell")
 
     async def _remove_later(self, copy: OneOff) -> None:
-        """Retries removing the temporary copy of a service that a shell ran in, once the manager responds again.
+        """Retries removing a temporary service that was created for a shell. Each attempt waits for the manager to
+        respond.
 
         Further failures are not shown, because the user has already seen the error of the first attempt.
         """

@@ -1,7 +1,7 @@
-"""Determines which nodes a command has to connect to, using only the data that the swarm manager has.
+"""Determines which nodes a CLI command, such as ``dnet-tui forward``, has to connect to.
 
-dnet-tui can then start its relay service (a temporary swarm service for reaching nodes without SSH) on those nodes
-only.
+Only the swarm manager's data is used. dnet-tui can then limit its relay service to those nodes. The relay service is a
+temporary swarm service that dnet-tui uses instead of SSH to reach nodes.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def nodes_of_service(snapshot: Snapshot, service_id: str) -> frozenset[str]:
 def nodes_of_slot(snapshot: Snapshot, container: Container) -> frozenset[str]:
     """Returns the IDs of the nodes that are running the same service replica (slot) as ``container``.
 
-    If the container's task has been replaced, this is the node of the new task.
+    If Swarm has replaced the container's task, the result has the node of the new task.
     """
     slot = container.name.removesuffix(container.task_id)
     running = (task for task in relations(snapshot).tasks_of(container.service_id) if task.state == "running")
@@ -45,7 +45,8 @@ def nodes_of_slot(snapshot: Snapshot, container: Container) -> frozenset[str]:
 def nodes_of(snapshot: Snapshot, names: Iterable[str]) -> frozenset[str] | None:
     """Returns the IDs of the nodes that have the named containers, tasks or services.
 
-    Returns ``None`` if any of the names could refer to an object on any node.
+    Returns ``None`` if a name cannot be narrowed down to specific nodes. For example, every node could have a
+    standalone container with that name.
     """
     node_sets = [_nodes_of_name(snapshot, name) for name in names]
     return None if None in node_sets else frozenset(id for ids in node_sets for id in ids or ())

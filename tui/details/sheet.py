@@ -77,7 +77,10 @@ class Sheet:
             self.rows.append(BLANK)
 
     def text(self, *parts: str | Span | Line, indent: int = 0, hang: int = 0) -> None:
-        """Adds wrapped text, indented by ``indent`` cells and by ``hang`` more after the first row."""
+        """Adds wrapped text.
+
+        All rows are indented by ``indent`` columns. Rows after the first are indented by a further ``hang`` columns.
+        """
         pad: Line = ((" " * indent, ""),) if indent else ()
         for part in wrap_line(line(*parts), max(self.cells - indent, 8), indent=hang):
             self.rows.append((*pad, *part))
@@ -87,7 +90,7 @@ class Sheet:
         self.text((text, "muted"), indent=indent, hang=hang)
 
     def section(self, title: str, *paragraphs: str | Line, right: str | Line = "", hang: int = 0) -> None:
-        """Adds a heading and its paragraphs, unless they are all empty."""
+        """Adds a heading and its paragraphs. Does nothing if every paragraph is empty."""
         if any(paragraphs):
             self.head(title, right)
             for paragraph in paragraphs:
@@ -116,7 +119,7 @@ class Sheet:
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
     def first(self, items: Sequence[T], limit: int) -> Sequence[T]:
-        """Returns the first ``limit`` items, or all items if this text is for the full-screen view (``self.full``)."""
+        """Returns the first ``limit`` items. In the full-screen view (``self.full``), returns all items."""
         return items if self.full else items[:limit]
 
     def more(self, count: int) -> None:
@@ -153,10 +156,10 @@ class Sheet:
         return Detail(title, self.lines, tuple(compact), command)
 
     def recreating_detail(self, title: str, compact: Iterable[Line], key: Key, start: str) -> Detail:
-        """Adds the docker command that would recreate the object ``key``, and returns the finished detail pane.
+        """Adds the docker command that would recreate an object, and returns the finished detail pane.
 
-        The command is loaded in the background. Until then, only its first words are shown: ``start``, such as ``docker
-        run``.
+        ``key`` identifies the object. The command is loaded in the background. ``start`` is the text to show while it
+        loads, such as ``docker run``.
         """
         if self.ctx.replay:  # the command needs docker inspect, which a replay cannot run
             return self.detail(title, compact, "")
@@ -219,7 +222,10 @@ def spaced(*parts: str | Span | Line, gap: int = 3) -> Line:
 
 
 def hanging_rows(mark: Span, text: str, cells: int, style: str = "", *, limit: int = 0) -> list[Line]:
-    """Wraps text with a hanging indent after a symbol or label."""
+    """Wraps ``text`` with a hanging indent.
+
+    ``mark`` is a symbol or label that starts the first row. The other rows are indented by its width.
+    """
     pad: Span = (" " * text_width(mark[0]), "")
     rows = wrap(text, cells - len(pad[0]), limit=limit)
     return [(mark if number == 0 else pad, (row, style)) for number, row in enumerate(rows)]

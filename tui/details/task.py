@@ -24,8 +24,9 @@ _PAST = 6
 
 
 def task_state(task: Task, ctx: RenderContext) -> str:
-    """Returns the state to display for a task. This is usually Swarm's task state, but ``waiting`` during a restart
-    delay.
+    """Returns the state to display for a task.
+
+    This is usually the state that Swarm reports. During a restart delay, it is ``waiting``.
     """
     if task.desired_state == "ready" and task.state in BEFORE_RUNNING:
         return "waiting"
@@ -52,7 +53,11 @@ def other_tasks_in_slot(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
 
 
 def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
-    """Returns a note for a task that is not running yet, such as ``attempt 2; the previous one failed``."""
+    """Explains what a task is waiting for, or how many earlier attempts failed: ``attempt 2; the previous one failed``.
+
+    Returns ``""`` if the task is running, has ended or has an error. ``same_error_as`` names another table row, such as
+    ``slot 3``, that already shows the earlier attempts' error.
+    """
     if task.is_over or task.state == "running" or task.error:
         return ""
     before = [t for t in other_tasks_in_slot(task, ctx.snapshot) if t.failed and ctx.now - state_time(t) <= 600]
@@ -105,7 +110,10 @@ def _since(task: Task, ctx: RenderContext) -> str:
 
 
 def exit_line(task: Task) -> Line:
-    """Formats a task's exit code with its meaning: ``126   command cannot be executed``; empty if there is none."""
+    """Formats a task's exit code with its meaning, such as ``126   command cannot be executed``.
+
+    The line is empty if the task has no exit code.
+    """
     if task.exit_code is None or (not task.exit_code and not task.is_over) or not task.container_id:
         return ()
     return spaced(str(task.exit_code), (EXIT_MEANINGS.get(task.exit_code, ""), "muted"))
@@ -170,7 +178,10 @@ def explain_failure(task: Task, snapshot: Snapshot) -> str:
 
 
 def explain_error(text: str, exit_code: int | None) -> str:
-    """Explains a common Docker error message or exit code 137 in plain words; empty if it is not recognised."""
+    """Explains a common Docker error message in plain words. Exit code 137 (SIGKILL) is explained too.
+
+    Returns ``""`` if neither the message nor the exit code is recognized.
+    """
     for fragment, explanation in _EXPLANATIONS:
         if fragment in text:
             if exit_code == 137:
@@ -180,7 +191,9 @@ def explain_error(text: str, exit_code: int | None) -> str:
 
 
 def previous_image_note(task: Task, ctx: RenderContext) -> str:
-    """Returns a note if another task of the service runs a different image: ``Slot 1 still runs shop/api:1.9.``"""
+    """Returns a note such as ``Slot 1 still runs shop/api:1.9.`` if the service has a running task whose image differs
+    from that of ``task``. Otherwise returns ``""``.
+    """
     for other in relations(ctx.snapshot).tasks_of(task.service_id):
         if other.state == "running" and other.image != task.image and other.image:
             where = f"Slot {other.slot}" if other.slot else "Another node"
@@ -195,7 +208,7 @@ def _addresses(sheet: Sheet, task: Task) -> None:
         network = related.network(attached.network_id)
         name = attached.network_name or (network.name if network else attached.network_id[:12])
         others = len(related.services_on(network)) - 1 if network is not None else 0
-        with_ = f"with {others} other service{'s' if others != 1 else ''}" if others > 0 else ""
+        with_ = f"{others} other service{'s' if others != 1 else ''} attached" if others > 0 else ""
         rows.append((line(name), line(", ".join(attached.addresses)), ((with_, "muted"),)))
     if rows:
         sheet.grid(("Addresses", "", ""), rows)

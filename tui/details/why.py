@@ -33,7 +33,8 @@ _NOT_STARTED = re.compile(r"starting container failed|OCI runtime create failed|
 def why(key: Key, ctx: RenderContext, cells: int) -> Detail | None:
     """Builds the page that explains why a service or task is pending or failing, or why a node is unavailable.
 
-    Returns ``None`` if the object is unknown. The result's ``command`` is the main suggested docker command.
+    Returns ``None`` if the object is unknown. The result's ``command`` attribute is the main docker command that the
+    page suggests for fixing or investigating the problem.
     """
     s = ctx.snapshot
     if key.kind is Kind.NODE and key.id in s.nodes:
@@ -89,8 +90,8 @@ def _pending(name: str, placement: Placement, task: Task | None, ctx: RenderCont
     read = clock(ctx.snapshot.listed.get(Kind.NODE), ctx.now)
     when = f" as of {read}" if read else ""
     sheet.fact(
-        "computed",
-        f"by dnet-tui from the spec, labels, reservations and networks{when}; the scheduler may decide differently",
+        "verdicts",
+        f"computed by dnet-tui from the spec, labels, reservations and networks{when}; Swarm may decide differently",
     )
     command = next((r.command for r in placement.remedies if r.command), "")
     return Detail(f"Why {name} is pending", sheet.lines, sheet.lines[:6], command)

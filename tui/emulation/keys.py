@@ -62,16 +62,19 @@ def encode_key(key: str, character: str | None, modes: Modes) -> bytes:
 
 
 def encode_raw(text: str, modes: Modes) -> bytes:
-    """Converts unparsed input from the user's terminal to the bytes to send to a program in the emulator.
+    """Converts raw input from the user's terminal to bytes for a program that runs in dnet-tui's terminal emulator.
 
-    Cursor keys are rewritten to match the program's cursor key mode (DECCKM), which the user's terminal does not know
-    about.
+    Cursor keys are rewritten to match the program's cursor key mode (DECCKM). The user's terminal does not know that
+    mode.
     """
     return _encode(_CURSOR_KEY.sub("\x1bO\\1" if modes.application_cursor else "\x1b[\\1", text))
 
 
 def encode_paste(text: str, modes: Modes) -> bytes:
-    """Encodes pasted text. In a bracketed paste, characters that would end it early are replaced with U+FFFD."""
+    """Converts pasted text to the bytes that a terminal sends to a program.
+
+    In bracketed paste mode, characters that could end the paste early are replaced with U+FFFD.
+    """
     text = text.replace("\r\n", "\r").replace("\n", "\r")
     if modes.bracketed_paste:
         text = "\x1b[200~" + _ENDS_PASTE.sub("\ufffd", text) + "\x1b[201~"
@@ -79,7 +82,10 @@ def encode_paste(text: str, modes: Modes) -> bytes:
 
 
 def _character(name: str, bits: int) -> str:
-    """Returns the character that a key produces with the shift and ctrl modifiers in ``bits``."""
+    """Returns the character that the key called ``name`` produces, or ``""`` if the key produces no character.
+
+    ``bits`` is the bit mask of the modifiers that are held, such as shift and ctrl.
+    """
     if bits & _META:
         return ""  # a shortcut of the desktop, such as cmd+c
     try:

@@ -69,8 +69,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         if capture.ended:
             plain.print_message(capture.ended)
         plain.print_message(
-            f"{capture.packet_log.total:,} packets, {missed:,} missed by the capture"
-            + (f"; {args.write}" if file else "")
+            f"{capture.packet_log.total:,} packets, {missed:,} dropped by kernel" + (f"; {args.write}" if file else "")
         )
         for id, why in capture.problems.items():
             name = capture.packet_log.containers.get(id) or result.snapshot.node_name(id)
@@ -80,7 +79,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 class _PacketPrinter:
-    """Prints captured packets in order, holding each one back until it is known to be delivered or lost."""
+    """Prints captured packets in order.
+
+    Each line says whether the packet reached its destination, so a packet is not printed while it is still in transit.
+    """
 
     def __init__(self, capture: Capture, args: Arguments, style: plain.Style) -> None:
         self._buffer, self._args, self._style, self._next = capture.packet_log, args, style, 0

@@ -27,7 +27,9 @@ class PlannedLayout(Layout):
         self._plan = plan
 
     def arrange(self, parent: Widget, children: list[Widget], size: Size, greedy: bool = True) -> list[WidgetPlacement]:
-        """Places each child widget where the layout's ``plan`` function says, and hides those it leaves out."""
+        """Places each child widget in the region that the ``plan`` function gives it. A child without a region is
+        hidden.
+        """
         regions = self._plan(size.width, size.height)
         return [
             # Title rules are drawn on top, so that they cover the first row of a list without column titles.
@@ -54,9 +56,9 @@ class PlannedWidget(Widget):
         self._planned = PlannedLayout(plan)
 
     def relayout(self) -> None:
-        """Forces Textual to recompute the layout, even if this widget's size has not changed.
+        """Forces Textual to recompute this widget's layout, even if the widget's size has not changed.
 
-        The layout is requested through a child. Textual would reuse its cached layout if this widget requested it.
+        Refreshing the widget itself would reuse Textual's cached layout, so a child is refreshed instead.
         """
         for child in self.children[:1]:
             child.refresh(layout=True)

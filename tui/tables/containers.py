@@ -116,9 +116,9 @@ def _name(row: ContainerRow, ctx: RenderContext) -> Line | str:
 
 
 def _searched_names(row: ContainerRow) -> str:
-    """Returns the names by which a text filter can find a container, one per line.
+    """Returns the container names that the table's text filter searches, one name per line.
 
-    Swarm's generated name, such as ``web.1.<task ID>``, is left out, because the random ID would cause accidental
+    The name that Swarm generates, such as ``web.1.<task ID>``, is left out. Its random ID would cause accidental
     matches.
     """
     container = row.container
@@ -155,7 +155,10 @@ def _fault(row: ContainerRow, ctx: RenderContext) -> bool:
 
 
 def _record(row: ContainerRow, ctx: RenderContext) -> Record:
-    """Returns a container as a JSON object. ``name`` is the short name (``web.2``); ``full_name`` is Docker's."""
+    """Returns a container as a JSON object.
+
+    The key ``name`` has the short name, such as ``web.2``. The key ``full_name`` has the name that ``docker ps`` shows.
+    """
     c = row.container
     return {
         "id": c.id,

@@ -18,7 +18,9 @@ ELLIPSIS = "…"
 
 
 def width(text: str) -> int:
-    """Returns the width of text in terminal cells. Control characters must first be replaced with ``clean``."""
+    """Returns the width of ``text`` in terminal cells. Call ``clean()`` on the text first to replace control
+    characters.
+    """
     return len(text) if text.isascii() else cell_len(text)
 
 
@@ -61,10 +63,10 @@ def tail(text: str, cells: int) -> str:
 
 
 def cut_text(text: str, cells: int, truncate: Truncation = "r") -> str:
-    """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``.
+    """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``. The text must have no control characters.
 
-    ``truncate`` says what to drop: ``r`` the end, ``w`` whole words at the end, ``m`` the middle, ``l`` the start of a
-    path or image name. ``text`` must have no control characters.
+    ``truncate`` selects where to cut. ``"r"`` drops the end. ``"w"`` drops whole words at the end. ``"m"`` drops the
+    middle. ``"l"`` drops the start, which suits paths and image names.
     """
     if width(text) <= cells:
         return text
@@ -135,7 +137,7 @@ def fit(row: str, cells: int, align: Align = "l", truncate: Truncation = "r") ->
 @overload
 def fit(row: Line, cells: int, align: Align = "l", truncate: Truncation = "r") -> Line: ...
 def fit(row: str | Line, cells: int, align: Align = "l", truncate: Truncation = "r") -> str | Line:
-    """Returns ``row`` sanitized, and truncated or padded with spaces to exactly ``cells`` terminal cells."""
+    """Truncates or pads ``row`` to exactly ``cells`` terminal columns. Control characters are replaced."""
     if isinstance(row, str):
         if len(row) <= cells and is_simple(row):
             return row.rjust(cells) if align == "r" else row.ljust(cells)
@@ -154,7 +156,7 @@ def fit(row: str | Line, cells: int, align: Align = "l", truncate: Truncation = 
 
 
 def cut_line(row: Line, cells: int, truncate: Truncation = "r") -> Line:
-    """Sanitizes a styled line, and truncates it to at most ``cells`` terminal columns.
+    """Truncates a styled line to at most ``cells`` terminal columns. Control characters are replaced.
 
     The ``…`` that marks the cut takes the style of the text that it replaces.
     """
@@ -163,7 +165,7 @@ def cut_line(row: Line, cells: int, truncate: Truncation = "r") -> Line:
 
 
 def _cleaned(row: Line) -> tuple[Line, int]:
-    """Returns a styled line with its control characters replaced, and its width in terminal columns.
+    """Replaces the control characters in a styled line. Returns (the new line, its width in terminal columns).
 
     This must be fast: it is called for every line on screen, often several times.
     """
@@ -191,9 +193,9 @@ def _cut(spans: Line, cells: int, truncate: Truncation) -> Line:
 
 
 def without_head(row: Line, cells: int) -> Line:
-    """Returns ``row`` without its leftmost ``cells`` terminal cells. The text is also sanitized.
+    """Removes the first ``cells`` terminal columns from a styled line. Control characters are replaced.
 
-    A wide character cut in half becomes a space.
+    A wide character that is cut in half becomes a space.
     """
     out: list[Span] = []
     for part, style in row:

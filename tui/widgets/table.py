@@ -129,8 +129,8 @@ class ResourceTable(Scrolled, can_focus=True):
     def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
         """Redraws the visible rows with new metrics, such as CPU usage.
 
-        ``resort`` also sorts and filters the rows again. That can be slow, so it may be postponed to keep the UI
-        responsive.
+        If ``resort`` is true, the rows are also sorted and filtered again. Sorting can be slow, so it may be postponed
+        to keep the UI responsive.
         """
         self._table.tick(ctx.now, ctx)
         if resort or self._table.first:
@@ -152,7 +152,10 @@ class ResourceTable(Scrolled, can_focus=True):
     ) -> None:
         """Shows only the rows that match ``predicate``.
 
-        For speed, pass the previous predicate as ``within`` if the new one only narrows it.
+        ``text`` is the filter as the user typed it. ``explain`` returns a hint to show if no row matches.
+
+        If the new filter matches only a subset of the previous filter's rows, pass the previous predicate as
+        ``within``. This makes filtering faster.
         """
         self._explain = explain
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
@@ -325,7 +328,9 @@ class ResourceTable(Scrolled, can_focus=True):
         return rows or (1 if by > 0 else -1)
 
     def move_to(self, key: Key) -> None:
-        """Moves the cursor to an object. If it is not shown yet, the cursor moves once it appears."""
+        """Moves the cursor to the row with this key. If that row is not shown yet, the cursor moves when the row
+        appears.
+        """
         self._table.model.move_to(key)
         self._moved()
 
@@ -530,7 +535,10 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def on_mount(self) -> None:
-        """Reports cursor moves and row count changes made before mounting, when no messages could be posted."""
+        """Posts the Textual messages for earlier cursor moves and row count changes.
+
+        A widget cannot post messages until it is mounted.
+        """
         self._sync()
 
     def watch_has_focus(self, has_focus: bool) -> None:

@@ -1,8 +1,8 @@
 """Converts one service of a Compose project into the format that ``docker stack deploy`` accepts.
 
-``docker compose config`` fills in some defaults that ``docker stack deploy`` does not. These are removed again, so that
-``dnet-tui deploy`` and ``docker stack deploy`` send the same spec for the same file. Otherwise, switching between the
-two commands would restart the tasks.
+``docker compose config`` fills in some defaults that ``docker stack deploy`` leaves unset. This module removes those
+defaults, so that ``dnet-tui deploy`` and ``docker stack deploy`` send the same spec for the same file. If the specs
+differed, switching between the two commands would restart the tasks.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def _check_image(service: ModelSection) -> None:
         fix = f"add image: REGISTRY/{service.key}, then run docker compose build --push"
         service.fail("build", "has build but no image, and Swarm does not build images", fix)
     elif "provider" in service.values:
-        service.fail("provider", "has a provider, which Swarm cannot run", "give it a profile to exclude it")
+        service.fail("provider", "has a provider, which Swarm cannot run", "add profiles: [local] to skip it")
     else:
         service.fail("", "has no image", "add image: NAME")
 
@@ -111,7 +111,7 @@ def _environment(section: ModelSection) -> Iterator[tuple[str, str | None]]:
         value = section.pop(name)
         if value and "{{" in value and not _SWARM_TEMPLATE.search(value):
             value = value.replace("{{", '{{"{{"}}')
-            section.note(name, "has its {{ escaped, because Swarm would treat it as a template", translated=True)
+            section.note(name, "contains {{, escaped so that Swarm passes it on unchanged", translated=True)
         # The docker CLI would replace an empty value with the variable NAME from its own environment. Using the key
         # ``NAME=`` without a value prevents that, since no variable can have that name.
         yield (f"{name}=", None) if value == "" else (name, value)

@@ -58,8 +58,10 @@ def as_run(
 ) -> ContainerRun:
     """Returns the ``docker run`` command that recreates a container from its ``docker inspect`` data.
 
-    The new container reuses the old one's volumes. It keeps its static IP addresses only on the networks named in
-    ``addressed``.
+    The new container reuses the old container's volumes. Settings inherited from the image are left out of the command.
+
+    ``skipped_networks`` names the networks to leave out. ``addressed`` names the networks on which static IP addresses
+    are kept.
     """
     full_config, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in full_config.items() if value != image.get(key)}
@@ -122,10 +124,10 @@ def as_run(
 def unreproduced_fields(
     inspected: Spec, request: ContainerRun, skipped_networks: Collection[str] = ()
 ) -> tuple[str, ...]:
-    """Returns the settings that a container would lose if it were recreated with the ``docker run`` command
-    ``request``.
+    """Returns the settings that a container would lose if it were recreated with ``docker run``.
 
-    ``inspected`` is the container's ``docker inspect`` data, from which ``as_run`` built ``request``.
+    ``inspected`` is the container's ``docker inspect`` data. ``request`` is the ``docker run`` command that ``as_run``
+    built from that data.
     """
     try:
         body = new_container(request, CommandEnvironment(environ={}))
@@ -184,7 +186,7 @@ def _count(value: Any) -> int:
 
 
 def _format_values(flag: Flag, value: Any) -> list[str]:
-    """Returns the values to pass to ``flag`` to recreate a setting that ``docker inspect`` shows as ``value``.
+    """Converts one container setting from ``docker inspect`` into values for the matching ``docker run`` flag.
 
     The list is empty if the setting is unset or has its default value.
     """
@@ -219,9 +221,10 @@ def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
 
 
 def _networks(inspected: Spec, mode: str, skipped: Collection[str], addressed: Collection[str]) -> Iterator[str]:
-    """Yields a ``--network`` value for each network of a container.
+    """Yields a ``docker run --network`` value for each network of a container.
 
-    The network that the container was created on comes first.
+    ``mode`` is the network that the container was created on, which comes first. ``skipped`` names the networks to
+    leave out. ``addressed`` names the networks on which static IP addresses are kept.
     """
     if mode in ("host", "none") or mode.startswith("container:"):
         yield mode

@@ -47,7 +47,7 @@ def upper_half(subnet: Subnet) -> Subnet:
 
 
 def split_pool(pool: Subnet, count: int) -> tuple[Subnet, ...]:
-    """Splits an IP range into ``count`` subnets of equal size, one per node; empty if the range is too small."""
+    """Splits an IP range into ``count`` subnets of equal size. Returns ``()`` if the range is too small."""
     longer = max(0, count - 1).bit_length()
     if pool.prefixlen + longer > pool.max_prefixlen:
         return ()
@@ -80,8 +80,9 @@ def shared_network(
 ) -> AtomicSequence:
     """Returns the docker commands that create a swarm-scoped macvlan or ipvlan network.
 
-    They first create a config-only network on each node, and then the swarm network. ``request`` provides the name and
-    the options common to all nodes.
+    The first commands create a config-only network on each node. The last command creates the swarm network.
+
+    ``request`` holds the network's name and the options that are the same on all nodes.
     """
     hosts = {
         text.partition("/")[0]: machine.node
@@ -132,7 +133,7 @@ def shared_network(
         facts=(
             ("usage", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
             ("undo", f"in Networks, mark {name} and each node's {source}, then remove them together"),
-            *(("add later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
+            *(("add node", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
         ),
     )
     return AtomicSequence(
@@ -148,8 +149,9 @@ _PLACEHOLDER = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt"
 def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
     """Adds a command that creates a dummy config-only network on the manager, if Docker requires one.
 
-    ``change`` is a list of commands that ends with ``network create --config-from NAME``. Since Docker 28.1, that
-    command fails if the manager has no network called NAME, even if the manager will never use the new network.
+    ``change`` is a list of commands. The last is ``network create --config-from NAME``. Since Docker 28.1,
+    ``--config-from`` fails unless the manager has a network called NAME. This applies even if the manager will never
+    use the new network.
     """
     *configurations, network = change.parts
     if (
@@ -161,7 +163,7 @@ def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> Atom
     name = network.options.text("config-from")
     note = (
         f"Docker requires {name} on the manager too, so {manager.name} gets a dummy config-only network of that name. "
-        f"To use the real network on {manager.name} later, first remove {name} from that node."
+        f"To attach containers on {manager.name} later, replace the dummy with a real config-only network."
     )
     return replace(
         change,

@@ -1,7 +1,7 @@
-"""Predicts the volumes that are created and deleted with containers and tasks.
+"""Predicts which volumes are created when a container or task starts, and which are deleted when it is removed.
 
-When a container is removed together with its volumes, the engine deletes the anonymous volumes that no other container
-uses (moby, ``daemon/mounts.go``). The swarm always removes task containers that way.
+When a container is removed as with ``docker rm -v``, the engine deletes its anonymous volumes, unless another container
+uses them (moby, ``daemon/mounts.go``). Swarm always removes task containers that way.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def anonymous_paths(mounts: Sequence[MountSpec], declared: Iterable[str]) -> lis
 
 
 async def of_new_tasks(service: Service, inspector: Inspector) -> list[PredictedEffect]:
-    """Predicts the image pull and the new volumes that a new task of ``service`` may cause on its node."""
+    """Predicts the side effects of starting a task of ``service``: the node may pull the image and create volumes."""
     paths = anonymous_paths(service.mounts, await inspector.image_volumes(service.image) or ())
     volumes = [(mount.source, mount.target) for mount in service.mounts if mount.type == "volume" and mount.source]
     return [
@@ -115,10 +115,12 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
 
 
 async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
-    """Returns a copy of the predicted ``effects`` with container IDs filled in for tasks that have not started yet.
+    """Fills in the container ID for each task that is predicted to be discarded before it has started.
 
-    Swarm reports no container ID for such a task, although its container and volumes may already exist. So the IDs are
+    Swarm reports no container ID for such a task, although its container and volumes may already exist. So the ID is
     looked up on the task's node.
+
+    Returns an updated copy of the predictions in ``effects``.
     """
     tasks = inspector.snapshot.tasks
     discarding = [e for e in effects if e.kind == "task" and e.action is not Action.START and e.id in tasks]
@@ -164,7 +166,8 @@ def _volume_names(container: Spec) -> list[str]:
 async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspector) -> bool | None:
     """Returns whether a container's mount is an anonymous volume; ``None`` if that cannot be determined.
 
-    A name of 64 hex digits does not prove it, because a user can mount a volume by such a name too.
+    The result depends on how the service or container declared the mount. The volume's name is not enough: a user can
+    also mount a volume by its generated name of 64 hex digits.
     """
     if (service := _service(effect, inspector)) is not None:
         return not any((own.source, own.target) == (mount["Name"], mount.get("Destination")) for own in service.mounts)
@@ -193,9 +196,10 @@ async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, visite
 
 
 async def _holds(container: Spec, volume: str, node_id: str, inspector: Inspector) -> bool:
-    """Returns whether ``container``, which mounts ``volume``, is certain to prevent Docker from deleting that volume.
+    """Returns whether Docker will certainly refuse to delete ``volume`` because ``container`` mounts it.
 
-    It is not certain if the container got the mount through ``--volumes-from`` and has never been started.
+    This is normally true. The exception is a container that got the mount through ``--volumes-from`` and has never been
+    started. The result is also ``False`` if a never-started container cannot be inspected.
     """
     if container.get("State") != "created":
         return True
@@ -218,9 +222,10 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 
 
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
-    """Returns true if a task certainly has no anonymous volumes, based only on its service's spec and its image.
+    """Returns whether a task certainly has no anonymous volumes. Only the service's spec and the image are checked.
 
-    That requires an image pinned by digest, because a tag can refer to a different image on each node.
+    The result is ``False`` unless the image is pinned by digest, because a tag can refer to a different image on each
+    node.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 
@@ -236,6 +241,6 @@ async def _derived(effect: PredictedEffect, inspector: Inspector) -> list[Predic
     paths = anonymous_paths(service.mounts if service is not None else (), declared or ())
     volumes = [_deleted(effect, "", path) for path in paths]
     if declared is None and effect.action is not Action.REMOVE:
-        note = f"{effect.node} cannot be queried, and the task's image is not on the connected node"
+        note = f"{effect.node} cannot be queried, and this manager lacks the image, so its VOLUME paths are unknown"
         volumes.append(replace(_deleted(effect, "", ""), action=Action.UNKNOWN, certain=False, note=note))
     return volumes

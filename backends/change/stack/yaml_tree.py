@@ -124,10 +124,10 @@ def follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
 
 
 def matching_keys(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
-    """Yields the YAML keys below ``node`` that match ``path``, in which ``*`` matches any key.
+    """Yields the YAML keys below ``node`` that match ``path``. In ``path``, ``*`` matches any key.
 
-    Case and underscores are ignored, because docker CLI errors use Go field names: ``StopSignal`` matches
-    ``stop_signal``.
+    Case and underscores are ignored, so ``StopSignal`` matches ``stop_signal``. This lets a caller look up the Go field
+    names that appear in the docker CLI's error messages.
     """
     for key, value in members(node).values():
         if path[0] == "*" or key.value.replace("_", "").lower() == path[0].replace("_", "").lower():

@@ -38,7 +38,10 @@ async def unlock_key(
 
 
 async def update(request: SwarmUpdate, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """Returns the output of ``docker swarm update``: the unlock key if it turned autolock on, else ``{}``."""
+    """Returns the output of ``docker swarm update``.
+
+    If the command turned autolock on, the output is the unlock key. Otherwise it is empty.
+    """
     before = nested(as_object(compiled.targets[0].before), "EncryptionConfig", "AutoLockManagers")
     return await _unlock_key(engine) if request.options.flag("autolock") and not before else {}
 
@@ -54,7 +57,10 @@ async def _own_node(engine: Lookup) -> str:
 
 
 async def _join_lines(node: str, engine: Lookup, roles: tuple[str, ...]) -> dict[str, str]:
-    """Returns the ``docker swarm join --token … ADDRESS`` command for each role."""
+    """Returns the ``docker swarm join --token … ADDRESS`` command for each role in ``roles``.
+
+    ``node`` is the ID of the manager whose address the commands use.
+    """
     inspected = as_object(await engine.call("GET", f"/nodes/{segment(node)}"))
     swarm = as_object(await engine.call("GET", "/swarm"))
     address = nested(inspected, "ManagerStatus", "Addr") or ""

@@ -9,7 +9,10 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_edit_form(context: ActionContext) -> Applies:
-    """Restricts a key binding to forms that edit an existing object. Returns ``True``, or why the key is off."""
+    """Restricts a key binding to forms that edit an existing object.
+
+    Returns ``True`` if the key is available. Otherwise returns a message that tells the user why it is not.
+    """
     name = context.location.argument
     if context.location.view != "form" or not name:
         return True
@@ -39,7 +42,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         footer=3,
     ),
     _form("error", "next error", "Goes to the next field with an error.", "ctrl+g", short="error", footer=4),
-    _form("send", "send", "Submits the form: creates or updates the object.", "ctrl+s", footer=5, changes=True),
+    _form("send", "submit", "Submits the form: creates or updates the object.", "ctrl+s", footer=5, changes=True),
     _form(
         "editor",
         "open editor",

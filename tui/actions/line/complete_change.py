@@ -45,7 +45,7 @@ class ChangeWords:
 def docker_start(text: str) -> tuple[int, bool]:
     """Finds where the docker command starts in ``text``, a line typed at the ``:`` prompt.
 
-    Returns (offset, dry run). The second value is true if the command is preceded by ``plan``.
+    Returns (offset, dry run). The user requests a dry run by typing the word ``plan`` before the command.
     """
     match = _LINE_PREFIX.match(text)
     assert match is not None

@@ -54,7 +54,7 @@ class CurrentRevision(Struct, frozen=True):
 
     @property
     def remarks(self) -> tuple[str, ...]:
-        """The labels shown after the revision number, such as ``failed`` or ``drifted``, most important first."""
+        """Status words for the stack's last deploy, such as ``failed`` or ``drifted``. Most important first."""
         if self.changed_by:
             return ("changing",)
         drift, failed = self.drift, self.status == "failed"
@@ -99,9 +99,10 @@ def revision_cell(current: CurrentRevision) -> Line:
 
 
 def revision_line(current: CurrentRevision, ctx: RenderContext) -> Line:
-    """Formats a stack's revision number with its status, age and author.
+    """Formats a stack's last deploy: its revision number, status, age and author.
 
-    If someone is changing the stack right now, names that user instead. Otherwise, empty if the stack has no revision.
+    While someone is changing the stack, the line shows the number and that user's name instead. The line is empty if no
+    deploy has been recorded and none is in progress.
     """
     if current.changed_by:
         return spaced(
@@ -115,12 +116,12 @@ def revision_line(current: CurrentRevision, ctx: RenderContext) -> Line:
 
 
 def drift_line(drift: StackDrift) -> Line:
-    """Summarizes the changes to a stack since its last deploy: ``▲ by hand: web (image), db (removed)``."""
+    """Summarizes the changes to a stack since its last deploy: ``▲ changed by hand: web (image), db (removed)``."""
     if drift.problem:
         return state("unknown", f"unknown: {drift.problem}")
     parts = [
         f"{cause}: {summary(changes, drift.state.name)}"
-        for cause, changes in (("by hand", drift.by_hand), ("rolled back", drift.rolled_back))
+        for cause, changes in (("changed by hand", drift.by_hand), ("rolled back", drift.rolled_back))
         if changes
     ]
     return state("stale", "; ".join(parts)) if parts else muted("none")

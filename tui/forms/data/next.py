@@ -132,7 +132,7 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def _difference(view: FormView, cells: int) -> list[Line]:
-    """Renders a line diff between the stored content and the edited content."""
+    """Renders a line diff between a config's stored content and the content as edited in the form."""
     assert view.original is not None
     old, new = (values.get("text", ("",))[0].splitlines() for values in (view.original.values, view.values))
     # Strip the common prefix and suffix first: diffing a whole long text on every keystroke is too slow.

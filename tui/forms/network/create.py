@@ -111,9 +111,10 @@ def from_flags(values: Values) -> Values:
 
 
 def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
-    """Moves an error about ``--opt`` to the form field that the value came from.
+    """Assigns a validation error about ``docker network create --opt`` to the form field that caused it.
 
-    For example, the MTU is sent as an ``--opt`` value, but an error about the MTU belongs at the ``mtu`` field.
+    For example, the form has an ``mtu`` field, whose value is sent with ``--opt``. An error about that value is shown
+    at the ``mtu`` field.
     """
     if finding.flag != "opt":
         return finding

@@ -42,9 +42,9 @@ def is_overlay(view: FormView) -> bool:
 
 
 def known_routes(view: FormView) -> KnownRoutes:
-    """Returns the nodes' IP routes and interfaces, as fetched when the form opened.
+    """Returns the nodes' IP routes and interfaces, as fetched when the ``docker network create`` form opened.
 
-    The result also lists the nodes that were not checked.
+    The result also lists the nodes whose routes could not be read.
     """
     extra = view.fetched.extra
     return extra if isinstance(extra, KnownRoutes) else KnownRoutes()
@@ -61,17 +61,23 @@ def _subnets(view: FormView) -> list[Subnet]:
 
 
 def parents(machine: NodeRoutes | None) -> list[HostInterface]:
-    """Returns the interfaces of a node that can be the parent of a macvlan or ipvlan: all but Docker's own."""
+    """Returns a node's interfaces that can be the parent of a macvlan or ipvlan network.
+
+    Interfaces that Docker created are left out.
+    """
     return [i for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
 
 
 def free_subnets(view: FormView, near: subnets.Subnet | None = None) -> tuple[str, ...]:
-    """Returns unused subnets to suggest for the new network, close to ``near`` if that is given."""
+    """Returns unused subnets to suggest for the new network. If the subnet ``near`` is given, they are close to it."""
     return suggest_subnets(near, view.snapshot, used(view), is_overlay(view))
 
 
 def node_id(view: FormView) -> str:
-    """Returns the ID of the node on which to create the network; empty for an overlay or if no node is chosen."""
+    """Returns the ID of the node chosen in the ``docker network create`` form.
+
+    Returns ``""`` if no node is chosen, or if the driver is ``overlay``.
+    """
     name = view.text("node")
     if not name or driver(view) == "overlay":
         return ""
@@ -248,10 +254,10 @@ def mtu_hint(view: FormView) -> Line | None:
 
 
 def mtu_offer(view: FormView) -> FieldOffer | None:
-    """Suggests an MTU for the new network if the one entered has an error or warning.
+    """Suggests an MTU for the new network if the form's MTU field has an error or warning.
 
-    The suggestion is the smallest MTU of the interfaces that connect the nodes, minus any VXLAN and encryption
-    overhead.
+    The suggestion starts from the smallest MTU of the interfaces that connect the nodes. Any VXLAN and encryption
+    overhead is subtracted.
     """
     mtu, _, _ = _underlay_mtu(view)
     if not mtu or not view.errors("mtu"):
@@ -345,7 +351,7 @@ def subnet_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def _with_prefix(view: FormView, typed: str) -> Iterator[str]:
-    """Yields free subnets that start with the typed octets: ``10.42.0.0/24`` for ``10.42.``."""
+    """Yields free subnets that complete a partly typed address. For example, ``10.42.`` may give ``10.42.0.0/24``."""
     parts = [p for p in typed.partition("/")[0].split(".") if p]
     if not 1 <= len(parts) <= 3 or any(not p.isdecimal() or int(p) > 255 for p in parts):
         return
@@ -369,7 +375,10 @@ def gateway_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns completions for the parent field of a macvlan or ipvlan: this node's network interfaces."""
+    """Returns completions for the parent interface of a macvlan or ipvlan network.
+
+    The completions are the interfaces of the node that dnet-tui is connected to.
+    """
     interfaces = parents(known_routes(view).machine(view.snapshot.node_id))
     return tuple(
         Candidate(i.name, ", ".join(i.addresses) or ("up" if i.up else "down")) for i in interfaces if typed in i.name
@@ -426,7 +435,7 @@ def _overlaps(view: FormView, cells: int) -> list[Line]:
     for name, why in known_routes(view).missing[:4]:
         rows += wrap_line(line(("? ", "muted"), f"{name:<17} ", (why, "muted")), cells, indent=2)
     if len(known_routes(view).missing) > 4:
-        rows.append(quiet(f"? and {len(known_routes(view).missing) - 4} more not checked"))
+        rows.append(quiet(f"? {plural(len(known_routes(view).missing) - 4, 'more node')} not checked"))
     if not view.fetched.extra:
         rows.append(quiet("reading the nodes' routes"))
     return rows
@@ -445,7 +454,8 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
     """Returns a (subnet, label, details) row for each subnet in use.
 
-    The same subnet and network name on several nodes is one row, with a label such as ``bridge, 3 nodes``.
+    If several nodes have a network with the same name and subnet, they share one row. Its label is then like ``bridge,
+    3 nodes``.
     """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}

@@ -59,9 +59,10 @@ class _NodeRow:
 
 
 def _subnet(view: FormView) -> Subnet | None:
-    """Returns the subnet entered in the form.
+    """Returns the subnet entered in the macvlan/ipvlan form, or ``None`` if the subnet is invalid or unknown.
 
-    If neither a subnet nor a VLAN is entered, returns the LAN subnet of the node that dnet-tui is connected to.
+    If the subnet and VLAN fields are both empty, the default is the LAN subnet of the node that dnet-tui is connected
+    to.
     """
     texts = view.list("subnet")
     if texts or view.text("vlan"):
@@ -107,9 +108,10 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
 
 
 def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
-    """Parses one node's field in the macvlan/ipvlan form: an interface and IP range (``eth0 10.30.130.16/28``).
+    """Parses the parent interface and IP range that the user entered for one node, such as ``eth0 10.30.130.16/28``.
 
-    ``part`` is the range to use if the user entered none.
+    ``field`` is the name of that node's field in the macvlan/ipvlan form. ``part`` is the node's default IP range.
+    Returns (the node's settings, a validation error or ``None``).
     """
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
@@ -287,7 +289,7 @@ def _for_cluster(spec: FormSpec, snapshot: Snapshot) -> FormSpec:
 SPEC = replace(
     create.SPEC,
     id="network-shared",
-    title="macvlan for the swarm",
+    title="swarm macvlan or ipvlan",
     essentials=("NETWORK", "kind", "vlan", "subnet", "gateway", "ip-range"),
     fields=_FIELDS,
     hidden=create.KIND_FLAGS | {"ipv4", "ipv6", "ipam-driver", "ipam-opt"},

@@ -68,7 +68,7 @@ def _data_port(view: FormView) -> int:
 
 
 def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns the IP addresses of the engine's host as completions, the best ``--advertise-addr`` first."""
+    """Returns the Docker host's IP addresses as completions. The best choice for ``--advertise-addr`` comes first."""
     return tuple(
         Candidate(address.text, f"{address.interface}, /{address.prefix}, mtu {address.mtu or '?'}: {address.note}")
         for address in machine(view).addresses
@@ -101,12 +101,12 @@ def advertise_hint(view: FormView) -> Line | None:
         if not machine(view).addresses:
             return quiet("unknown, enter one")
         several = len([address for address in machine(view).addresses if not address.local_only and address.up]) > 1
-        return caution("several, choose one") if several else quiet("uses the only address")
+        return caution("several, choose one") if several else quiet("detected if empty")
     address = address_at(view, "advertise-addr")
     if address is None:
         return quiet("not on this machine") if machine(view).addresses else None
     if address.local_only:
-        return bad(f"{address.interface}: no remote access")
+        return bad(f"{address.interface}: local only")
     return caution(f"{address.interface}: low MTU") if address.tunnel else good(address.interface)
 
 
@@ -166,7 +166,7 @@ def pools(view: FormView) -> tuple[str, ...]:
 
 @cached
 def free_pools(view: FormView) -> tuple[str, ...]:
-    """Suggests address pools for the swarm that overlap no subnet already in use on the machine."""
+    """Suggests values for ``--default-addr-pool`` that do not overlap any subnet in use on the Docker host."""
     used = subnets.used_subnets(view.snapshot, view.fetched.routes)
     return tuple(text for base, size in POOLS for text in subnets.free_subnets(used, ((base, size),), 1))
 
@@ -295,7 +295,7 @@ def _pool(view: FormView, cells: int) -> list[Line]:
     overlap = overlapped(view)
     if not overlap:
         return []
-    text = f"The pool contains {overlap}: an overlay network may reuse its addresses and cut this machine off."
+    text = f"The pool contains {overlap}: an overlay network may reuse that subnet and make it unreachable."
     free = listing(free_pools(view), 3)
     offer = view.ctx.keys.get("form.offer", "^o")
     rows = wrapped(text, cells, indent=2)

@@ -1,4 +1,4 @@
-"""Page for a node's SSH access, where its settings can be edited, tested and saved."""
+"""The page for editing, testing and saving the SSH settings of one node."""
 
 from __future__ import annotations
 
@@ -114,10 +114,10 @@ class SshSettingsPage(OwnKeysPage):
         return self._forms[node.id]
 
     def _load(self, node: Node, *, keep_edits: bool = True) -> None:
-        """Reloads the node's saved SSH settings into the form.
+        """Reloads the node's saved SSH settings into the form. If ``keep_edits`` is false, unsaved edits are discarded.
 
-        They can change without an edit to this form: settings saved for a name pattern, such as ``worker-*``, apply to
-        every matching node.
+        Saving another node's form can change this node's settings too. Settings saved for a name pattern, such as
+        ``worker-*``, apply to every matching node.
         """
         form, store = self.form, self.ui.session.mappings
         edited = keep_edits and form.touched
@@ -311,7 +311,7 @@ class SshSettingsPage(OwnKeysPage):
             self.fields.show(())
             self.form_rule.show((("SSH settings", ""),), (), active=False)
             return
-        trying = f"testing {node.name} with this draft" if self._testing.running else ""
+        trying = f"testing {node.name} with the form's settings" if self._testing.running else ""
         self.report.show(login_rows(node, self.access_status, self._tested, trying, ctx, self.report.text_width))
         self._load(node)
         form, store, target = self.form, self.ui.session.mappings, target_of(self.access_status)

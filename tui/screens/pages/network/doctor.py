@@ -97,7 +97,7 @@ class DoctorPage(ListPage):
             self._start_checks()
 
     def close(self) -> None:
-        """Cancels the running network checks. The diagnostic scripts on the nodes exit by themselves."""
+        """Cancels the running network checks. The scripts that the checks started on the nodes exit by themselves."""
         self._check_task.cancel()
 
     # Running the checks
