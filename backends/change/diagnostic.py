@@ -46,7 +46,10 @@ def note(message: str, flag: str = "", suggestion: str = "") -> Diagnostic:
 
 
 def choose_from(listed: str) -> str:
-    """Returns the hint ``choose from a, b`` for the list of valid values ``a, b``; empty if the list is empty."""
+    """Returns a hint that names the valid values, such as ``choose from tcp, udp``.
+
+    ``listed`` holds the values, already joined into one string. If that string is empty, so is the hint.
+    """
     return f"choose from {listed}" if listed else ""
 
 

@@ -31,10 +31,10 @@ class _VolumeMount:
 
 
 async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Warns about volume options that Docker will ignore because the volume already exists with different ones.
+    """Returns a copy of a planned docker command, with warnings about volume options that Docker will ignore.
 
-    ``compiled`` is a docker command that is about to be sent, such as ``service create --mount``. Returns a copy of it
-    with the warnings added. Changes nothing on the nodes. Raises ``BackendError``.
+    If a volume already exists, Docker reuses it as it is, even if a mount requests other options. This function queries
+    the nodes for such volumes, but changes nothing. Raises ``BackendError``.
     """
     mounts = await _mounts(compiled, inspector)
     node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))

@@ -119,17 +119,18 @@ class DoctorReport:
 
     @property
     def one_shot_note(self) -> str:
-        """A note for the user that lists the nodes that could only be checked by running temporary swarm tasks on them.
+        """A note for the user about nodes whose gossip peers were not checked; empty if there are no such nodes.
 
-        Empty if there are no such nodes.
+        dnet-tui had no connection to these nodes. It tested them with temporary swarm tasks, which cannot read the peer
+        lists.
         """
         names = [name for name, one in self.nodes.items() if one.method is PrivilegeMethod.ONE_SHOT]
         if not names:
             return ""
         return (
-            f"{listing(names, 4)} {'was' if len(names) == 1 else 'were'} examined by temporary diagnostic tasks, "
+            f"Gossip peers were not checked on {listing(names, 4)}, "
             "because dnet-tui's relay service cannot connect from there to the manager. "
-            "Gossip peer lists there are unknown."
+            "The other checks ran in temporary diagnostic tasks."
         )
 
 
@@ -205,9 +206,9 @@ async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
 
 
 def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
-    """Returns ``access``, which says how a node was inspected, marked as failed if its port tests did not finish.
+    """Marks a node as not inspected if temporary swarm tasks were to test its ports but did not finish.
 
-    This applies only to nodes that are tested by running temporary swarm tasks on them.
+    ``access`` describes how the node was inspected. In all other cases it is returned unchanged.
     """
     if access.method is PrivilegeMethod.ONE_SHOT and any(access.node_id in check[:2] for check in measured.untested):
         problem = "the temporary diagnostic tasks did not finish the port tests"

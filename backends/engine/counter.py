@@ -34,17 +34,18 @@ class Counter:
         self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Extends request timeouts by the time just spent downloading ``size`` bytes.
+        """Adds the time spent downloading ``size`` bytes to the transfer time, which request timeouts do not count.
 
-        The extension is limited in proportion to ``size``, so a stalled engine still times out.
+        ``since`` is the ``time.monotonic()`` value at which the download began. The added time is at most ``size /
+        _MIN_RATE`` seconds, so a stalled engine still times out.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
-        """Extends request timeouts by the time elapsed since ``since``, a ``time.monotonic()`` value.
+        """Adds a delay caused by a slow connection to the transfer time, which request timeouts do not count.
 
-        This keeps a slow connection from being mistaken for a dead one.
+        ``since`` is the ``time.monotonic()`` value at which the delay began.
         """
         self._add_transfer_time(since, float("inf"))
 
@@ -57,7 +58,8 @@ class Counter:
     def arriving(self) -> float:
         """Total seconds spent receiving responses.
 
-        Request timeouts do not count this time. Otherwise a slow connection would be mistaken for a dead one.
+        Request timeouts are extended by this time, so that a response that is still arriving over a slow connection
+        does not time out.
         """
         return self._arriving
 

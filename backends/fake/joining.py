@@ -42,9 +42,9 @@ class FakeNet:
 
 @dataclass(eq=False)
 class FakeMachine:
-    """A simulated host that responds to the shell commands that dnet-tui runs to check it before it joins the swarm.
+    """A simulated host. Implements ``backends.cluster_api.Machine``.
 
-    Implements ``backends.joining.machine.Machine``.
+    Before a host joins the swarm, dnet-tui checks the host with shell commands. This class responds to those commands.
     """
 
     sudo = False
@@ -188,7 +188,10 @@ class FakeHostConnector:
         return FakeJoinCandidate(text, FakeMachine(name, address, self.net), self._cluster.engine)
 
     def machine(self, node_id: str) -> Machine | str:
-        """Returns a node's simulated machine. For worker-4, returns an error message to simulate a changed host key."""
+        """Returns the simulated machine of a swarm node.
+
+        The node named ``worker-4`` simulates a changed SSH host key, so an error message is returned for that node.
+        """
         node = self._cluster.snapshot.nodes.get(node_id)
         if node is None:
             return FakeMachine("box", "192.168.7.21", self.net)

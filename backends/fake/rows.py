@@ -83,7 +83,10 @@ def container_row(container: Obj, now: float) -> Obj:
 
 
 def service_row(world: World, service: Obj, *, counts: bool) -> Obj:
-    """Returns a service's entry in ``GET /services``. ``counts`` adds the task counts, as ``?status=true`` does."""
+    """Returns a service's entry in the response to ``GET /services``.
+
+    If ``counts`` is true, the entry includes the numbers of tasks, as with ``?status=true``.
+    """
     if not counts:
         return service
     tasks = world.tasks_of(service["ID"])

@@ -179,8 +179,9 @@ class World:
         return next((h for h in self.hosts.values() if h.node_id == node_id), None)
 
     def machine_of(self, node_id: str) -> FakeHost:
-        """Returns the host of a swarm node. For an unknown or empty node ID, as outside a swarm, returns the first
-        host.
+        """Returns the host of a swarm node.
+
+        Returns the first host if the node ID is unknown or empty. The ID is empty for an engine that is not in a swarm.
         """
         return self.host_of(node_id) or next(iter(self.hosts.values()))
 
@@ -221,9 +222,9 @@ class World:
         return used
 
     def address(self, network_id: str, requested: str = "") -> str | None:
-        """Allocates an IP address on a swarm network (``requested``, if given) and returns it in CIDR notation.
+        """Allocates an IP address on a swarm network, and returns the address in CIDR notation.
 
-        Returns ``None`` if the network is full or has no subnet.
+        Pass ``requested`` to get a specific address. Returns ``None`` if the network is full or has no subnet.
         """
         configs = self.networks[network_id]["IPAM"].get("Config") or []
         if not configs:

@@ -6,10 +6,10 @@ from backends import quoting
 
 
 def in_netns(enter: str, command: str) -> str:
-    """Returns a shell line that runs ``command`` in a network namespace.
+    """Returns a shell line that runs a command in a network namespace.
 
-    ``enter`` is the ``nsenter`` command line for that namespace. ``command`` may be several commands joined by ``;`` or
-    ``&&``.
+    ``enter`` is the prefix that selects the namespace, such as ``nsenter --net=PATH``. ``command`` may consist of
+    several commands joined by ``;`` or ``&&``.
     """
     if "; " in command or " && " in command:
         return f"{enter} {quoting.shell_for(command)} -ec {quoting.quote(command)}"

@@ -26,9 +26,10 @@ _MAX_RESTORED = 6
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds nodes that have lost gossip contact, and overlay network problems that stop traffic between nodes.
+    """Finds problems that stop overlay network traffic between nodes.
 
-    Such a problem is an interface that is down, or a missing or wrong ARP or VXLAN forwarding entry.
+    It detects lost gossip contact, overlay interfaces that are down, and missing or wrong ARP or VXLAN forwarding
+    entries.
     """
     reported: set[frozenset[str]] = set()
     for (node_id, network_id), local_network in view.networks.items():
@@ -125,7 +126,8 @@ def wrong_advertise_address(
 ) -> NetworkFault:
     """Returns the problem report for a node that cannot be reached at the address it advertises.
 
-    ``callers`` is text that names the nodes that failed to reach it. ``evidence`` describes the failed test.
+    ``callers`` names the nodes that failed to connect, such as ``"w1 and w2"``. ``evidence`` describes the failed test.
+    ``address`` defaults to the node's current address in the swarm.
     """
     name, address = view.name(node_id), address or view.address(node_id)
     observed = view.seen_at(node_id) or view.address(node_id)
@@ -136,7 +138,11 @@ def wrong_advertise_address(
 
 
 def _entry_commands(view: NetworkState, network: Network, node_id: str, address: str) -> tuple[str, str]:
-    """Returns the commands that set the ARP and the VXLAN forwarding entry for a container on ``node_id``."""
+    """Returns the commands that set the ARP entry and the VXLAN forwarding entry for a remote container.
+
+    The container has the IP ``address`` and runs on the node ``node_id``. The commands are meant to run on a different
+    node.
+    """
     mac = mac_address(view, network.id, node_id, address)
     return (
         command_line("ip neigh replace", address, "lladdr", mac, "dev", "vxlan0", "nud", "permanent"),

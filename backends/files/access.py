@@ -103,7 +103,7 @@ class ContainerFiles:
         return BackendError(f"{message} {reason}".strip(), hint=f"Use a command in the container: {command}")
 
     async def resolve(self, path: str, *, follow: bool = True) -> str:
-        """Resolves the symlinks in a container path. Without ``follow``, the last component is left as it is.
+        """Resolves the symlinks in a container path. If ``follow`` is false, the last component is not resolved.
 
         As in ``docker cp``, ``a/../b`` always means ``b``, even if ``a`` is a symlink. Symlinks on tmpfs mounts and in
         ``/proc`` and ``/sys`` stay unresolved.
@@ -127,7 +127,10 @@ class ContainerFiles:
         return resolved
 
     async def find(self, path: str, *, follow: bool = True) -> tuple[str, PathStat | None]:
-        """Returns ``path`` with its symlinks resolved, and its metadata, which is ``None`` if it does not exist."""
+        """Resolves the symlinks in ``path``, and returns (resolved path, metadata).
+
+        The metadata is ``None`` if the path does not exist. If ``follow`` is false, the last component is not resolved.
+        """
         path = await self.resolve(path, follow=follow)
         entry = await self.stat(path)
         if follow and entry is not None and entry.target:
@@ -180,7 +183,10 @@ class ContainerFiles:
         raise BackendError(f"The engine returned no data for {path}{cause}.", hint="Copy its parent directory.")
 
     async def read_member(self, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
-        """Downloads the regular file ``path``, and returns ``consume(tar header, content)``, which runs in a thread."""
+        """Downloads a regular file, passes it to the function ``consume``, and returns that function's result.
+
+        ``consume`` runs in a thread. Its arguments are the file's tar header and a stream of the file's content.
+        """
 
         def first_member(stream: BinaryIO) -> _T:
             with tarfile.open(fileobj=stream, mode="r|") as tar:

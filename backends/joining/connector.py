@@ -44,8 +44,8 @@ class LinkConnector:
 class LinkMachine:
     """Runs commands on a host over an existing connection. Implements ``Machine``.
 
-    Its ``sudo`` attribute is true only if ``status`` shows that dnet-tui already uses sudo to access Docker on the
-    host.
+    The ``sudo`` attribute says whether commands may use sudo. It is true only if dnet-tui already uses sudo to access
+    Docker on the host.
     """
 
     def __init__(self, name: str, link: NodeLink, status: NodeAccessStatus | None = None) -> None:

@@ -17,7 +17,7 @@ from backends.probe import responses
 from backends.trace.evidence import SMALL
 
 #: States of a backend on a node.
-OK, CHANGING, UNLISTED, UNKNOWN = "ok", "changing", "not listed", "not checked"
+OK, CHANGING, UNLISTED, UNKNOWN = "ok", "changing", "not in IPVS", "not checked"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,9 +37,11 @@ class BackendSet:
     """Ping result by node and address."""
 
     def state(self, view: NetworkState, node_id: str, address: str) -> str:
-        """Returns a task's status in a node's load balancer, such as ``ok``, ``not listed`` or ``timed out``.
+        """Returns whether a node's load balancer can forward traffic to the task with the IP ``address``, as a label.
 
-        A problem with a task that is starting or stopping is reported as ``changing``.
+        The label is ``not in IPVS`` if the task is missing from the node's IPVS table. Otherwise it is the result of
+        pinging the task, such as ``ok`` or ``timed out``. If the task is starting or stopping, any failure is labelled
+        ``changing``.
         """
         balancer = view.balancers[node_id, self.addresses.network.id]
         result = self.pinged.get((node_id, address), UNKNOWN)

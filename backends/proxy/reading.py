@@ -45,6 +45,8 @@ async def read_listeners(
 ) -> Listeners:
     """Returns the TCP ports on which the given services and containers listen.
 
+    The result maps each object's ID to its ports. A port maps to ``False`` if it is bound only to loopback.
+
     For a service, its oldest container on one of ``nodes`` is inspected. A container younger than ``min_age`` seconds
     is skipped, as it may not have opened all its ports yet.
     """
@@ -63,7 +65,10 @@ async def read_listeners(
 
 
 def _containers(snapshot: Snapshot, key: Key) -> list[tuple[str, str]]:
-    """Returns (node ID, container ID) for the running containers of a service or container, oldest first."""
+    """Returns a (node ID, container ID) pair for each running task of a service, oldest first.
+
+    If ``key`` identifies a container instead of a service, returns the pair for that container.
+    """
     if key.kind is Kind.CONTAINER:
         return [(one.node_id, one.id) for one in [snapshot.containers.get(key.id)] if one is not None]
     tasks = [one for one in relations(snapshot).tasks_of(key.id) if one.state == one.desired_state == "running"]

@@ -13,7 +13,10 @@ from backends.proxy.traefik_ranking import with_ranking
 
 
 def routes_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy], listeners: Listeners) -> list[ProxyRoute]:
-    """Returns the routes that labels define for each proxy, with their problems."""
+    """Returns the routes of the given reverse proxies, as defined by the labels of services and containers.
+
+    Each route includes the problems found in its configuration.
+    """
     if not proxies:
         return []
     workloads = [workload_of(snapshot, item) for item in services_and_containers(snapshot)]
@@ -28,10 +31,10 @@ def routes_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy], listeners: Li
 
 
 def intended(routes: Sequence[ProxyRoute]) -> list[ProxyRoute]:
-    """Filters out routes that are probably meant for another proxy, in a cluster with several reverse proxies.
+    """Keeps each route only for the reverse proxy that is most likely meant to serve it.
 
-    Every proxy reads the same labels, so a route appears once per proxy. Only the entries with the fewest problems are
-    kept, and running proxies are preferred.
+    All proxies in a cluster read the same labels, so ``routes`` has one copy of a route per proxy. Copies whose proxy
+    is running are preferred. Among those, the copies with the fewest problems are kept.
     """
 
     def rank(route: ProxyRoute) -> tuple[bool, int]:
@@ -45,6 +48,9 @@ def intended(routes: Sequence[ProxyRoute]) -> list[ProxyRoute]:
 
 
 def route_faults(routes: Iterable[ProxyRoute]) -> list[NetworkFault]:
-    """Returns the first problem of each proxy route, skipping routes that may be disabled or stopped on purpose."""
+    """Returns the first problem of each reverse proxy route.
+
+    A problem is left out if it may be intentional, or if the proxy or the route's service or container is not running.
+    """
     firsts = (one.problems[0] for one in routes if one.problems and one.proxy.workload.running and one.owner.running)
     return list({one.fault.message: one.fault for one in firsts if one.certain}.values())

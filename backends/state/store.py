@@ -24,13 +24,12 @@ _MIN_MEMORY = 2048
 
 
 def identity(event: Event) -> int:
-    """Returns a hash that identifies an event, to detect duplicates when several engines report it.
+    """Returns a hash that identifies an event, to detect duplicates when several engines report the same event.
 
-    The hash covers the event's time, object and action, and whether Docker or dnet-tui produced it. Storing only the
-    hash saves memory.
+    Storing only the hash saves memory.
 
-    The time is ignored when a swarm object is removed, because each manager dates that event by its own clock (moby's
-    ``eventTimestamp``). This is safe, since an object is removed only once.
+    The hash of a swarm ``remove`` event leaves out the time, because each manager dates that event by its own clock
+    (moby's ``eventTimestamp``). This is safe, since an object is removed only once.
     """
     if event.scope == "swarm" and event.action == "remove":
         return hash((event.id, event.type, event.source))
@@ -98,9 +97,9 @@ class EventRing:
         return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since the caller last looked, oldest first.
+        """Returns the events that were added after an earlier point in time, oldest first.
 
-        Pass the value that ``self.total`` had then.
+        ``total`` is the value that the event counter ``self.total`` had at that point.
         """
         count = min(self.total - total, len(self._arrived))
         if count <= 0:
@@ -128,11 +127,11 @@ class Store:
     def apply(self, inputs: Sequence[Input]) -> FoldResult:
         """Applies engine responses and events to the cluster state, and notifies listeners.
 
-        The result includes the objects that must be fetched again (``dirty``).
+        The result's ``dirty`` field lists the objects that must be fetched again.
 
-        Duplicate events do not change the state, but duplicate swarm events still add to ``dirty``. The reason is that
-        every manager reports swarm events, while dnet-tui fetches swarm objects from only one manager. That manager
-        must refetch the object even if another manager delivered the event first.
+        A duplicate event does not change the state, but a duplicate swarm event still marks its object as dirty. Every
+        manager reports swarm events, while dnet-tui fetches swarm objects from only one manager. When that manager
+        reports an event, the object must be fetched even if another manager reported the event first.
         """
         new = [self._without_duplicates(i) if isinstance(i, EngineEvents) else i for i in inputs]
         batches = (i for i, kept in zip(inputs, new, strict=True) if kept is not i and isinstance(i, EngineEvents))

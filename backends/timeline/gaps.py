@@ -38,9 +38,10 @@ def events_start(past: Past, node_id: str) -> tuple[float, str]:
 
 
 def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -> float:
-    """Returns the time since which no failure of a service or container (``subject``) can have been missed.
+    """Returns the time from which all failures of a service or container are known.
 
-    ``at`` is the time of one of its failures. It selects the relevant period of the recording, if there is one.
+    ``subject`` identifies the service or container. ``at`` is the time of one of the failures. A recording of the
+    cluster's history counts as a source of data only if it covers the time ``at``.
     """
     recorded = past.recorded_from(at)
     if not past.sources.live:
@@ -54,9 +55,10 @@ def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -
 
 
 def find_gaps(past: Past) -> Iterator[HistoryGap]:
-    """Yields the parts of the timeline's period for which a source, such as events or logs, has no data.
+    """Yields the gaps in the timeline: periods for which a source, such as events or logs, has no data.
 
-    A part is omitted if dnet-tui's recording has the missing data.
+    dnet-tui can record the cluster's history to a file. If such a recording has the missing data, the period is not a
+    gap.
     """
     sources = past.sources
     loaded_from = {EVENTS: sources.recorded.events_from, TASK_HISTORY: sources.recorded.versions_from}
@@ -74,9 +76,10 @@ def find_gaps(past: Past) -> Iterator[HistoryGap]:
 
 
 def _recorded_nodes(past: Past) -> set[str]:
-    """Returns the IDs of the nodes whose engine events are in the recording.
+    """Returns the IDs of the nodes whose Docker events are in dnet-tui's recording of the cluster's history.
 
-    Task events do not count, because they are derived from the manager's data even if the node was never reached.
+    Task events are ignored. dnet-tui derives them from the manager's task list, so they do not prove that it received a
+    node's own events.
     """
     events = (event for event in past.sources.recorded.events if event.source is EventSource.ENGINE)
     return {past.snapshot.node_id, *(event.node_id for event in events)}
@@ -88,7 +91,10 @@ def _created(past: Past, lane: Key | None) -> float:
 
 
 def _parts(start: float, end: float, spans: Sequence[tuple[float, float]]) -> Iterator[tuple[float, float, bool]]:
-    """Splits ``start``..``end`` into (start, end, whether it lies within one of the periods in ``spans``) pieces."""
+    """Splits the period from ``start`` to ``end`` at the boundaries of the periods in ``spans``.
+
+    Yields (start, end, covered) for each piece. ``covered`` is true if the piece lies within one of ``spans``.
+    """
     for span_start, span_end in spans:
         if span_end > start and span_start < end:
             yield start, max(start, span_start), False
@@ -98,9 +104,10 @@ def _parts(start: float, end: float, spans: Sequence[tuple[float, float]]) -> It
 
 
 def _split(gap: HistoryGap, others_start: float) -> Iterator[HistoryGap]:
-    """Splits a gap in one data source at ``others_start``, the time from which other sources have data.
+    """Splits a gap in one data source into two parts, at the time ``others_start``.
 
-    The earlier part is marked ``total``, because nothing at all is known about it.
+    Before that time, no other source has data either, so the first part gets ``total=True``. During the second part,
+    other sources have data.
     """
     yield replace(gap, end=min(gap.end, others_start), total=True)
     yield replace(gap, start=max(gap.start, others_start))

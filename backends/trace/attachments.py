@@ -40,7 +40,10 @@ def _networks(pair: Pair, end: TraceEndpoint) -> list[Network]:
 
 
 def _is_on_lan_path(pair: Pair, end: TraceEndpoint) -> bool:
-    """Returns whether the tested connection uses a macvlan or ipvlan interface of the container ``end``."""
+    """Returns whether the tested connection uses a macvlan or ipvlan interface of a container.
+
+    ``end`` is the container to check: either the source or the destination of the connection.
+    """
     route, inside = pair.evidence.routes.get((pair.a.name, pair.address)), pair.view.containers.get(end.id)
     links = [link for link in (inside.interfaces if inside is not None else ()) if link.kind in LAN_DRIVERS]
     is_sent = end is pair.a and route is not None and any(link.name == route.interface for link in links)
@@ -79,9 +82,10 @@ def unpublishable(pair: Pair, backend: TraceEndpoint) -> NetworkFault | None:
 
 
 def _duplicate(pair: Pair, end: TraceEndpoint, network: Network) -> NetworkFault | None:
-    """Reports a problem if a container on another node has the same macvlan or ipvlan address as ``end``.
+    """Reports a problem if two containers on different nodes have the same macvlan or ipvlan address.
 
-    This can happen because each node assigns the addresses of such a network independently.
+    ``end`` is the container whose address on ``network`` is checked. Duplicates can occur because each node assigns the
+    addresses of such a network independently.
     """
     address, networks = end.addresses[network.id], pair.snapshot.networks
     for other in pair.snapshot.containers.values():
@@ -130,10 +134,10 @@ def _lost_shared_network(pair: Pair, container: Container) -> NetworkFault | Non
 
 
 def lost_listener(pair: Pair) -> NetworkFault | None:
-    """Reports a problem if the tested port is served by a sidecar that has lost the destination's network.
+    """Reports a problem if a sidecar container listens on the tested port, but in an abandoned network namespace.
 
-    The sidecar was started with ``--network container:DESTINATION``. After the destination container restarts, the
-    sidecar keeps listening in the old network namespace, where nothing can reach it.
+    A sidecar started with ``--network container:DESTINATION`` shares the destination container's namespace. When the
+    destination restarts, it gets a new namespace. The sidecar stays in the old one, where nothing can reach it.
     """
     for container in sharers(pair.snapshot, pair.b.id) if pair.b is not None else ():
         inside = pair.view.containers.get(container.id)
@@ -150,9 +154,10 @@ def _is_attached(container: Container, network: Network) -> bool:
 
 
 def covering_subnet(pair: Pair, address: str) -> NetworkFault | None:
-    """Reports a problem if the external ``address`` lies in the subnet of one of the source container's networks.
+    """Reports a problem if a Docker network's subnet contains the address of a machine outside Docker.
 
-    Packets to that address then stay on the Docker network and never reach the external machine.
+    Only the networks of the source container are checked. Packets from that container to ``address`` would stay on the
+    Docker network and never reach the machine.
     """
     for network in _networks(pair, pair.a):
         is_gateway = any(config.gateway == address for config in network.ipam.configs)

@@ -1,6 +1,7 @@
-"""Works out which service, container, node or external host the user means by the destination of a connectivity test.
+"""Resolves the destination that the user entered for a connectivity test.
 
-A name can resolve differently in each replica of the source, so it is looked up inside each of them.
+The result is a service, container, node or external host. A name can resolve differently in each replica of the source,
+so it is looked up inside each replica.
 """
 
 from __future__ import annotations
@@ -52,10 +53,12 @@ class Destination:
 
 
 class DestinationFinder:
-    """Works out what ``name``, a DNS name or IP address typed by the user, refers to for each source container.
+    """Resolves the destination of a connectivity test, separately for each source container.
 
-    ``match`` is the Docker object whose name or ID prefix is ``name``, if there is exactly one. If there are several,
-    ``ambiguity`` is the error message to raise when the container's DNS does not know the name either.
+    ``name`` is the DNS name or IP address that the user entered.
+
+    ``match`` identifies the Docker object with that name or ID prefix, if there is exactly one. ``ambiguity`` is an
+    error message, which is set if there are several such objects. It is raised only if DNS cannot resolve the name.
     """
 
     def __init__(
@@ -69,9 +72,10 @@ class DestinationFinder:
         self._aliases: asyncio.Future[None] | None = None
 
     async def find(self, client: TraceEndpoint) -> Destination:
-        """Returns what the typed name or address refers to for the container or node ``client``.
+        """Resolves the name or address that the user entered, as seen from ``client``.
 
-        Raises ``LookupError`` if the name does not resolve there and matches several Docker objects.
+        ``client`` is the container or node that makes the connection. Raises ``LookupError`` if DNS cannot resolve the
+        name and several Docker objects have that name.
         """
         name, match = self._name, self._match
         if is_address(name):
@@ -123,7 +127,10 @@ class DestinationFinder:
         self._known = owners.named(self._snapshot, self._name)
 
     def _best(self, names: Sequence[DnsName]) -> Key:
-        """Returns the key of the first running service or container in ``names``; the first key if none is running."""
+        """Chooses one of several services or containers that have the same DNS name, and returns its key.
+
+        The first one that is running is chosen. If they are all stopped, the first one is chosen.
+        """
         return next((one.key for one in names if end_of(self._snapshot, one.key).endpoints), names[0].key)
 
     async def _resolved(
@@ -142,10 +149,11 @@ class DestinationFinder:
         return await self._at(client, min(answer.addresses, key=lambda one: ":" in one), answer)
 
     def _of_name(self, client: TraceEndpoint, keys: Sequence[Key], visible: Sequence[DnsName]) -> Destination:
-        """Returns the destination to test when Docker's DNS resolves the typed name to the services or containers
-        ``keys``.
+        """Returns the destination to test for a name that Docker's DNS resolves.
 
-        Adds a warning if other objects have the same name, since the user may have meant one of those.
+        ``keys`` identifies the services or containers in the DNS answer. ``visible`` lists all the objects that have
+        this name on the client's networks. If some of those are not in the answer, the result includes a warning, since
+        the user may have meant one of them.
         """
         snapshot, name = self._snapshot, owners.canonical(self._name)
         group, group_name = min(owners.group_of(snapshot, key) for key in keys)
@@ -175,9 +183,10 @@ class DestinationFinder:
     async def _at(
         self, client: TraceEndpoint, address: str, answer: responses.LookupResult | None = None
     ) -> Destination:
-        """Returns the destination to test for an IP address: the container, service, node or external host that has it.
+        """Returns the container, service, node or external host that has an IP address, as the destination to test.
 
-        Either the user typed the address, or it comes from ``answer``, a lookup in ``/etc/hosts`` or external DNS.
+        If the user entered a name, ``answer`` is the lookup result that gave the address. That result came from
+        ``/etc/hosts`` or external DNS. If the user entered the address itself, ``answer`` is ``None``.
         """
         outside_end = TraceEnd(self._name, host=self._name if answer else address)
         outside, ip = Destination(outside_end), ip_address(address)
@@ -213,9 +222,10 @@ class DestinationFinder:
     def _on_own_node(
         self, node: TraceEndpoint, address: str, addresses: Sequence[str], hops: tuple[HopOutcome, ...]
     ) -> Destination | None:
-        """Returns the destination to test when a node connects to localhost: the service that publishes that port.
+        """Returns the destination to test when a node connects to a port on localhost.
 
-        Returns ``None`` if no service publishes the port on that node.
+        The destination is the service that publishes the port on that node. Returns ``None`` if there is no such
+        service.
         """
         if node.node_id not in self._snapshot.nodes:
             return None
@@ -232,7 +242,10 @@ class DestinationFinder:
         return Destination(replace(end, name=self._name, address=address), hops, tuple(remarks))
 
     async def _node_with(self, client: TraceEndpoint, address: str) -> AddressOwner | None:
-        """Finds the node that has ``address`` on an interface. Swarm itself knows only one address per node."""
+        """Finds the node that has ``address`` on one of its interfaces.
+
+        Swarm knows only one address per node, so this asks the nodes themselves for their addresses.
+        """
         if not self._snapshot.nodes:
             return None
         with contextlib.suppress(TimeoutError):
@@ -266,9 +279,11 @@ class DestinationFinder:
         return NetworkFault(FaultCause.CACHED_ADDRESS, message, where, evidence=evidence)
 
     def _on_other_network(self, client: TraceEndpoint, end: TraceEnd, network: Network) -> NetworkFault | None:
-        """Reports a problem when the client connects to an address on ``network``, which the client is not attached to.
+        """Reports a problem with a destination address that is on a network to which the client is not attached.
 
-        Returns ``None`` if the client and the destination simply share no network, because a later check reports that.
+        One problem is that the address is on a macvlan or ipvlan network, which the client cannot reach through its
+        node. The other is that the client should use the destination's address on a network that they share. Returns
+        ``None`` if they share no network, because a later check reports that case.
         """
         where = FaultLocation("", client.name, end.name)
         if network.driver in LAN_DRIVERS and client.id:
@@ -299,12 +314,15 @@ def end_for(cluster: Cluster, key: Key, port: int, protocol: str) -> TraceEnd:
 
 
 def _without_virtual_ips(end: TraceEnd) -> TraceEnd:
-    """Returns a copy of the destination ``end`` without virtual IPs, so that its tasks are tested directly."""
+    """Returns a copy of a destination without its service's virtual IPs, so that the tasks are tested directly."""
     return end if end.service is None else replace(end, service=changed(end.service, virtual_ips=()))
 
 
 def _only_on(end: TraceEnd, network_id: str) -> TraceEnd:
-    """Returns a copy of the destination ``end`` that keeps only its addresses on the network ``network_id``."""
+    """Returns a copy of a destination that has only its addresses on one network.
+
+    If the destination is not on that network, it is returned unchanged.
+    """
     networks = tuple(one for one in end.networks if one.id == network_id)
     if not networks:
         return end

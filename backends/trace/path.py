@@ -83,8 +83,9 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 def no_source_port(pair: Pair, call: responses.ConnectResult, fate: PacketFate | None) -> NetworkFault | None:
     """Reports that the client has run out of source ports, if its connection failed with ``EADDRNOTAVAIL``.
 
-    ``fate`` is the result of sending a test packet from an explicitly chosen source port. If there is such a result,
-    the connection fails with a free port too, so the cause is something else and ``None`` is returned.
+    To rule out other causes, a test packet is sent from an explicitly chosen source port. ``fate`` says what happened
+    to that packet. If ``fate`` is set, a free port did not help. The cause is then something else, and ``None`` is
+    returned.
     """
     if call.result != "Cannot assign requested address" or fate is not None:
         return None
@@ -97,9 +98,10 @@ def no_source_port(pair: Pair, call: responses.ConnectResult, fate: PacketFate |
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns why the node that a connectivity test starts from cannot reach node ``id``, or ``None``.
+    """Returns why the source node of a connectivity test cannot reach another node; ``None`` if no problem is found.
 
-    Uses ping and connection results too, because Swarm takes half a minute to mark a node as down.
+    ``id`` is the ID of the other node, by default the destination's node. Swarm takes half a minute to mark a node as
+    down, so the results of pings and test connections are checked as well as Swarm's node state.
     """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
@@ -261,8 +263,10 @@ def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
 
 
 def as_loss(pair: Pair, message: str, fate: PacketFate | None) -> NetworkFault:
-    """Builds the report for partial packet loss. If ``fate`` shows why a test packet was dropped, that reason is
-    included.
+    """Builds the report for partial packet loss.
+
+    ``fate`` is the result of tracking a test packet along its path. If it shows why the packet was dropped, the report
+    includes that reason.
     """
     if (fault := pair.lost(fate)) is None:
         return pair.fault(FaultCause.PACKET_LOSS, message)
@@ -302,7 +306,11 @@ def _encryption_fault(pair: Pair) -> NetworkFault | None:
 
 
 def _esp_counts(pair: Pair, sender: str, receiver: str) -> Counter[str]:
-    """Counts the ESP packets from one node to another by stage: ``sent``, ``arrived``, and ``passed`` the firewall."""
+    """Counts the IPsec (ESP) packets from one node to another, at three points on their path.
+
+    The key ``sent`` counts the packets that left the sender, ``arrived`` those that reached the receiver, and
+    ``passed`` those that got through the receiver's firewall.
+    """
     counts, ends = Counter[str](), (pair.view.data_address(sender), pair.view.data_address(receiver))
     for sniffed in pair.evidence.sniffed.values():
         for stage, source, target, inner, count in sniffed.packets:

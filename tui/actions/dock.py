@@ -1,4 +1,4 @@
-"""Key bindings for the dock, the panel next to the list that holds shells and logs in tabs.
+"""Key bindings for the dock, the tabbed panel of shells and logs below or beside the main page.
 
 Also has the key bindings for a shell's scrollback and for the list of open shells.
 """
@@ -21,9 +21,9 @@ DOCK: tuple[ActionSpec, ...] = (
         id=PREFIX,
         title="dock",
         help=(
-            "Moves the focus from the list to the dock (shell and log panes). In the dock, it is the prefix key for "
-            "dock commands, as in tmux; press it twice to return to the list. It is the only key that is not sent to "
-            "a shell, and must be a ctrl key."
+            "Moves the focus to the dock (shell and log panes). In the dock, press it before a dock command, like the "
+            "prefix key in tmux. Press it twice to return to the list. A shell receives all other keys. This key "
+            "must be a ctrl key."
         ),
         keys=("ctrl+right_square_bracket",),
         low_priority=True,
@@ -33,7 +33,7 @@ DOCK: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="dock.add",
-        title="open in dock",
+        title="open in pane",
         help=(
             "Moves the current log, events, capture or rollout view to the dock (shell and log panes). In other "
             "lists, opens a pane that shows the log of whichever row is selected."
@@ -70,14 +70,14 @@ DOCK: tuple[ActionSpec, ...] = (
     _menu("find", "find", "Searches the tab.", "slash"),
     _menu(
         "terminal",
-        "direct terminal",
+        "attach terminal",
         "Attaches the shell directly to your terminal, bypassing dnet-tui's emulator.",
         "t",
     ),
     _menu("literal", "send prefix", "Sends the prefix key itself to the shell.", "right_square_bracket"),
     _menu("grow", "larger", "Makes the dock larger.", "plus", "equals_sign"),
     _menu("shrink", "smaller", "Makes the dock smaller.", "minus"),
-    _menu("position", "below or beside", "Puts the dock beside the list, or below it.", "v"),
+    _menu("position", "move dock", "Puts the dock beside the list, or below it.", "v"),
     _menu("split", "one or two panes", "Shows one pane, or two if there is room.", "s"),
     _menu("hide", "hide", "Collapses the dock to its tab bar, and moves the focus to the list.", "underscore"),
     _menu("events", "events", "Opens the events in the dock.", "E"),

@@ -12,7 +12,7 @@ _KEYS = {"new": "n", "edit": "E", "duplicate": "D"}
 
 
 def opens_form(id: str, form: str, help: str, **fields: Any) -> ActionSpec:
-    """Builds the action that opens the form named ``form``. ``fields`` are those of ``ActionSpec``.
+    """Builds the action that opens a form. ``form`` is the form's name. Extra keyword arguments go to ``ActionSpec``.
 
     ``id`` is ``KIND.new``, ``KIND.edit`` or ``KIND.duplicate``, such as ``service.new``. Editing and duplicating act on
     the selected row. Editing also works on the full-screen page that describes one object.

@@ -47,7 +47,7 @@ class StoredDraft:
 
     @property
     def redacted_fields(self) -> tuple[str, ...]:
-        """The names of the fields whose secret was not saved in the draft and must be typed again."""
+        """The names of the fields that the user must fill in again, because drafts do not store secrets."""
         return tuple(
             name
             for name, texts in self.changed.items()

@@ -256,7 +256,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         rows += _text(size, f"{key} use {offer.label}", "muted", 1)
     values = form.values.get(field.name, ())
     if active and not findings and field.input_type is InputType.LIST and any(map(_TWO_IN_ONE, values)):
-        rows += _text(size, "read as one value: separate values with a comma and a space", "muted", 2)
+        rows += _text(size, "this counts as one value; separate values with a comma and a space", "muted", 2)
     if form.changed(field.name) and not field.spec.lines:
         old = form.saved.get(field.name, ())
         was = field.syntax.join(old) if field.input_type is InputType.LIST else (old[0] if old else "")
@@ -399,8 +399,10 @@ def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
 def button_row(form: Form, mark: str, cells: int, state: Line = (), *, focused: bool = True) -> Line:
     """Draws the form's submit button, followed by a status text.
 
-    The status is ``state`` if given. Otherwise it says what submitting will do, or why the button is disabled. If
-    ``mark`` is ``"production"``, a PRODUCTION badge precedes the button.
+    By default, the status text says what submitting will do, or why the button is disabled. Pass ``state`` to show a
+    different text.
+
+    ``mark`` is the cluster's configured label. If it is ``"production"``, a PRODUCTION badge precedes the button.
     """
     focused = focused and form.field is None and form.search is None
     invalid = form.validation.request is None if form.spec.command is not None else bool(form.validation.errors)

@@ -62,7 +62,7 @@ HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
 
 
 def press(form: Form, key: str, character: str | None) -> bool:
-    """Handles a key press in a form that is embedded in another screen. Returns ``False`` if it is not handled."""
+    """Handles a key press in a form that is embedded in another screen. Returns whether the form used the key."""
     action = form.keys.find(key, modes(form))
     if action is None or action.id not in HANDLERS or (action.id == "form.changed" and not form.spec.edits):
         return type_key(form, key, character)

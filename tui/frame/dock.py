@@ -80,10 +80,10 @@ class DockAreas(Struct, frozen=True):
 
 
 def dock_areas(width: int, height: int, shape: DockShape, tabs: int) -> DockAreas:
-    """Divides ``width`` x ``height`` cells between the main page and the panel of shells and logs, which has ``tabs``
-    tabs.
+    """Divides the screen between the main page and the dock, the tabbed panel of shells and logs.
 
-    If there are too few rows for both, the panel gets all the space, unless it is collapsed.
+    ``tabs`` is the number of open tabs. If the screen has too few rows for both, the dock gets all the space, unless
+    the dock is collapsed.
     """
     if not tabs or height < 2:
         return DockAreas(Area(0, 0, width, height))

@@ -48,7 +48,10 @@ class LineEdit(Struct, frozen=True):
         return self._put(text.replace("\r\n", "\n").replace("\r", "\n"))
 
     def to_line(self, by: int) -> LineEdit | None:
-        """Moves the cursor ``by`` lines down (or up) in the same column. Returns ``None`` if there is no such line."""
+        """Moves the cursor to the same column of another line. Returns ``None`` if there is no such line.
+
+        ``by`` is the number of lines to move down. A negative number moves up.
+        """
         rows = self.text.split("\n")
         number = self.text.count("\n", 0, self.cursor) + by
         if not 0 <= number < len(rows):

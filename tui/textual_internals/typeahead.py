@@ -42,7 +42,10 @@ class TypedAhead:
             self._typed += encode_key(event.key, event.character, Modes())
 
     def paste(self, text: str) -> None:
-        """Buffers pasted text, converting line endings to the carriage returns that a terminal would send."""
+        """Buffers text that the user pasted while a shell is opening, so that it can be sent to the shell later.
+
+        Line endings are converted to carriage returns, as a terminal does.
+        """
         self._typed += encode_paste(text, Modes())
 
     async def drain(self, post: Callable[[events.Key], None]) -> bytes:

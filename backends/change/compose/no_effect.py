@@ -55,7 +55,8 @@ SERIOUS = frozenset({"services.volumes_from"})
 
 
 def explanation(path: str) -> str:
-    """Returns the message for a Compose key that Swarm ignores, such as ``services.tmpfs``, with an alternative if
-    there is one.
+    """Returns the message for a Compose key that Swarm ignores. The message names an alternative if there is one.
+
+    ``path`` is the key's dotted path without object names or list indexes, such as ``services.tmpfs``.
     """
     return f"has no effect; {_ADVICE[path]}" if path in _ADVICE else "has no effect in Swarm"

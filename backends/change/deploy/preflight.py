@@ -1,7 +1,7 @@
-"""Checks a planned deploy for problems that Swarm would report only when it starts the tasks, such as a missing image
-or bind mount source.
+"""Checks that the tasks of a planned deploy will be able to start.
 
-The deploy is refused only if a service is certain not to run. All other problems are warnings.
+Swarm reports a missing image or bind mount source only when it starts a task. These checks find such problems before
+the deploy. The deploy is refused only if a service is certain not to run. All other problems are warnings.
 """
 
 from __future__ import annotations
@@ -49,7 +49,9 @@ class _PlannedService:
 
     @property
     def is_resolved(self) -> bool:
-        """Whether the registry has reported the image's digest and platforms to the docker CLI."""
+        """Whether the image was found in its registry. In that case the service spec has the image's digest and
+        platforms.
+        """
         return "@" in self.image and bool(self.service.platforms)
 
     @property
@@ -78,7 +80,8 @@ class _PlannedService:
     def candidates(self) -> list[Node]:
         """The nodes that can run the service now, or may be able to later.
 
-        This includes a node that is down and seems too small, because its reported CPUs and memory may be out of date.
+        The resources reported for a node that is down may be out of date. Such a node is therefore included even if it
+        seems to have too few resources for the service.
         """
         return [
             node for node, failed in self.failures if not failed or (failed <= self.sizes and node.state != "ready")
@@ -240,7 +243,10 @@ def _image(
 
 
 def _lacking(need: Need, nodes: Sequence[Node], results: NodeResults) -> list[str]:
-    """Returns the names of the nodes that reported that they do not have the image or bind mount source ``need``."""
+    """Returns the names of the nodes on which an image or a bind mount source was found to be missing.
+
+    ``need`` identifies the image or the path. Nodes that could not be checked are left out.
+    """
     return [node.name for node in nodes if results.get((node.id, need)) is False]
 
 
@@ -255,4 +261,7 @@ def _unchecked(needs: Mapping[str, set[Need]], results: NodeResults, snapshot: S
             groups.setdefault(unknown, []).append(snapshot.node_name(id))
     for unknown, names in groups.items():
         things = [f"image {short_image(n.name)}" if n.kind == "image" else f"bind source {n.name}" for n in unknown]
-        yield f"Not checked on {listing(sorted(names))}: {listing(things)}. The check needs SSH or --via-swarm."
+        yield (
+            f"Not checked on {listing(sorted(names))}: {listing(things)}. "
+            "The check needs SSH or dnet-tui's relay service (--via-swarm)."
+        )

@@ -73,8 +73,11 @@ def plan_pruning(
 ) -> NetworkPruning:
     """Works out which networks ``network prune`` would remove on the given nodes, and which it would keep.
 
-    Only networks created at least ``older`` seconds ago are removed. ``missing`` holds (hostname, reason) for each node
-    that could not be checked.
+    ``missing`` is a list of (hostname, reason) pairs for the nodes that could not be checked.
+
+    Three parameters restrict which unused networks are removed. ``older`` is the minimum age in seconds. ``label`` is a
+    label that the network must have. ``allowed`` is a function that applies the ``pruneFilters`` in docker's
+    ``config.json``.
     """
     unused: list[UnusedNetwork] = []
     swarm: list[Network] = []
@@ -169,7 +172,8 @@ def _summary_rows(
 ) -> list[KeptNetwork]:
     """Returns table rows that summarise which networks ``docker network prune`` will keep, and why.
 
-    ``swarm`` holds the swarm networks in use, and ``filtered_out`` the unused networks that ``--filter`` spares.
+    ``swarm`` is the list of swarm-scoped networks that are in use. ``filtered_out`` is the list of unused networks that
+    do not match ``--filter``.
     """
     rows = []
     if swarm:

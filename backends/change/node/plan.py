@@ -48,9 +48,9 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             lines.append("Tasks whose constraints no longer match move to other nodes.")
         elif not availability:
             actions = {effect.action for effect in compiled.effects if effect.kind == "task"}
-            old_settings = " or tasks with old service settings" if Action.REPLACE in actions else ""
+            outdated = " or because Swarm now replaces outdated tasks" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
-            lines.append(f"Because of placement constraints{old_settings}, {summary}." if summary else unaffected)
+            lines.append(f"Because of placement constraints{outdated}, {summary}." if summary else unaffected)
         description = _merge(description, PlanSummary(f"Label {name}", tuple(lines)))
     return description
 
@@ -141,7 +141,11 @@ def _demotion_warnings(nodes: Sequence[Node], change: QuorumChange, snapshot: Sn
 
 
 def leader_warning(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
-    """Returns a warning if one of ``nodes`` is the Raft leader and enough managers remain to elect another."""
+    """Returns a warning if a change will cause the election of a new Raft leader.
+
+    ``nodes`` are the managers that the change demotes or removes. There is no warning if the swarm loses its quorum,
+    because no election is possible then.
+    """
     elected = change.after.has_quorum and any(node.is_leader for node in nodes)
     return ["The leader steps down: another manager is elected."] if elected else []
 
@@ -195,10 +199,10 @@ def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Un
 
 
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:
-    """Returns a copy of the cluster state ``snapshot`` in which the node is drained or paused, if ``docker node
-    update`` would do that. Otherwise returns ``snapshot`` unchanged.
+    """Returns the cluster state as it would be after a ``docker node update``.
 
-    When several commands are entered together, the later ones are validated against the result.
+    Only draining and pausing the node are simulated. If the user enters several commands at once, the later commands
+    are validated against this simulated state.
     """
     value, node = request.options.text("availability").lower(), find_node(snapshot, request.name)
     if node is None or value not in ("drain", "pause"):

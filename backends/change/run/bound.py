@@ -85,7 +85,11 @@ def bind(request: Request, snapshot: Snapshot) -> Bound:
 
 
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
-    """Returns an error message if an object that the user selected has since been removed or recreated."""
+    """Returns an error message if a command's target was removed or recreated after the user selected it.
+
+    ``expected`` holds the keys of the objects that the user selected. Returns ``""`` if the names in the command still
+    refer to those objects.
+    """
     bound = bind(request, snapshot)
     for target in named_objects(request):
         expected_ids = {key.id for key in expected if key.kind is target[0]}
@@ -112,10 +116,11 @@ class BoundEngine:
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """``bound`` maps object names to IDs. ``now`` returns the current cluster snapshot.
+        """``bound`` is a mapping from object names to IDs. ``now`` is a function that returns the current cluster
+        snapshot.
 
-        Pass ``planned``, the snapshot from when the command was prepared, to avoid deleting a volume or image tag that
-        has been recreated since.
+        ``planned`` is the snapshot from when the command was prepared. If it is given, a volume or image tag that was
+        recreated after that snapshot is not deleted.
         """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None

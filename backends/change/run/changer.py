@@ -110,10 +110,11 @@ class Changer:
         return self.node_engine or self.cluster.engine
 
     async def for_request(self, request: Request, recent_snapshot: Snapshot | None = None) -> Changer:
-        """Returns a ``Changer`` that sends docker commands to the node on which ``request`` must run.
+        """Chooses the node that should run a docker command, and returns a ``Changer`` that sends commands to that
+        node.
 
-        That node is ``request.node`` if set. Otherwise it is the node that has the named objects, such as the container
-        in ``docker stop web``. Connects to the node if necessary.
+        If ``request.node`` is set, that node is chosen. Otherwise the command's arguments decide: ``docker stop web``
+        runs on the node that has the container ``web``. Connects to the node if necessary.
 
         Raises ``BadCommand`` if the node is unknown or ambiguous, and ``BackendError`` for other failures.
         """
@@ -198,9 +199,9 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` with the node that will run the docker command as its local node.
+        """Returns ``snapshot`` as if dnet-tui were connected directly to the node that will run the docker command.
 
-        If that node was a manager, its role is checked again, since it may have been demoted.
+        If the node was last known to be a manager, its role is fetched again, because it may have been demoted.
         """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
@@ -208,8 +209,9 @@ class Changer:
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` with fresh data on the services that own the containers named in a docker command,
-        including all tasks of those services.
+        """Returns a copy of ``snapshot`` with fresh data for a command that acts on containers of swarm services.
+
+        For each such container, the service and all the service's tasks are fetched again.
         """
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
@@ -221,9 +223,10 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` plus the tasks of other services that a docker command may affect indirectly.
+        """Returns a copy of ``snapshot`` with the current tasks of all services that reserve CPU, memory or host ports.
 
-        For example, removing one service frees memory, which may let another service's pending task start.
+        A docker command can affect these tasks even if it does not name their service. For example, removing one
+        service frees memory, which may let another service's pending task start.
         """
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
@@ -283,11 +286,15 @@ class Changer:
         expected: Collection[Key],
         alongside: Sequence[Request] = (),
     ) -> Prepared | tuple[FlagError, ...]:
-        """Builds a docker command's preview and API requests without running it. Returns errors if the command is
-        invalid.
+        """Builds a docker command's preview and API requests, without running the command.
 
-        ``expected`` lists the objects that the user selected. It is an error if one of them has since been removed or
-        recreated. ``alongside`` lists other commands of the same batch; the preview assumes that they have already run.
+        Returns the errors instead if the command is invalid.
+
+        ``expected`` holds the keys of the objects that the user selected. It is an error if one of those objects has
+        since been removed or recreated.
+
+        ``alongside`` holds other commands that the user entered together with this one. The preview assumes that those
+        commands have already run.
         """
         env, load = env or self.environment, verb_of(request).load
         try:
@@ -354,9 +361,12 @@ class Changer:
         return Prepared(planned, snapshot, entry, bound)
 
     def operation(self, title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> Operation:
-        """Creates an ``Operation``, which tracks the progress of a sequence of docker commands in a file.
+        """Creates an ``Operation``, which saves the progress of a sequence of docker commands to a file.
 
         If this process is killed, the file lets dnet-tui finish or undo the sequence later.
+
+        ``parts`` holds the commands in order. ``restores`` holds the commands that revert any temporary changes at the
+        end.
         """
         swarm, engine = cluster_ids(self.cluster.snapshot)
         record = replace(record_of(title, parts, restores), time=self.now(), swarm=swarm, engine=engine)
@@ -372,9 +382,11 @@ class Changer:
     ) -> Outcome:
         """Sends a prepared docker command to the engine, without waiting for it to take full effect.
 
-        Objects are addressed by ID, in case their names have been reused. ``on_progress`` receives the progress of
-        image pulls. ``on_waiting`` is called when a stack's remaining API requests must wait for some services to
-        become ready. It must make the cluster keep fetching those services, or their progress will not be seen.
+        Objects are addressed by ID, in case their names have been reused. If ``override`` is true, the command is sent
+        even if its preview refused it. ``on_progress`` receives the progress of image pulls.
+
+        ``on_waiting`` is called when a stack deploy pauses until some services are ready. That callback must start
+        watching those services with ``cluster.watch``. Otherwise the deploy does not see them become ready.
 
         Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
         written. In both cases nothing was sent.
@@ -424,9 +436,9 @@ class Changer:
         return outcome
 
     def _switched_since(self, prepared: Prepared) -> bool:
-        """Returns whether dnet-tui has failed over to another manager since the command ``prepared`` was planned.
+        """Returns whether dnet-tui has failed over to another manager since a command was prepared.
 
-        Always false for a command that is sent to the engine of a specific other node.
+        Always false if commands go to ``node_engine``, because a failover does not affect that connection.
         """
         return self.node_engine is None and prepared.snapshot.failover != self.cluster.snapshot.failover
 
@@ -452,9 +464,10 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits for a command that was already sent, such as ``docker service update``, to converge or fail.
+        """Waits until a command that was already sent has taken full effect or failed.
 
-        The caller must run ``cluster.watch(interest_for(goals))``, or this will not see any progress.
+        This method only observes the cluster snapshot for progress. The caller must keep the snapshot up to date during
+        the wait, with ``cluster.watch(interest_for(goals))``.
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
@@ -545,10 +558,10 @@ class Changer:
         *,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult | None:
-        """Checks again whether a docker command took effect, after sending it gave no clear result.
+        """Finds out whether a docker command took effect, when its outcome is unknown because a response was lost.
 
-        First waits until the engine is reachable and has quorum. Changes nothing. Returns ``None`` if the result is
-        still unknown.
+        First waits until the engine is reachable and the swarm has quorum. The command is not sent again. Returns
+        ``None`` if the outcome is still unknown.
         """
         await self.wait_until_available()
         of_one_node = prepared.entry.node or verb_of(prepared.plan.request).words[0] == "swarm"
@@ -578,9 +591,9 @@ class Changer:
         await wait_until(self.cluster, is_available, None)
 
     def record_unsent(self, prepared: Prepared, ending: ChangeStatus) -> None:
-        """Logs a docker command that was not sent, in dnet-tui's log of cluster changes. Raises ``OSError``.
+        """Records in the journal (the log of changes) that a docker command was not sent. Raises ``OSError``.
 
-        ``ending`` says why it was not sent: the user cancelled it, or it was a dry run.
+        ``ending`` is the status to record: either the user cancelled the command, or it was a dry run.
         """
         self.journal.append(prepared.entry.ended(ending, "Nothing was sent."))
 
@@ -593,7 +606,8 @@ class Changer:
 async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:
     """Returns a copy of ``snapshot`` with freshly fetched tasks for the given services.
 
-    If one of the services has been removed, the engine rejects the filter. All tasks are then listed and filtered here.
+    The engine refuses to filter tasks by a service that has been removed. In that case, this function fetches all tasks
+    and filters them itself.
     """
     wanted = set(service_ids)
     try:

@@ -1,7 +1,8 @@
-"""Logs the activity of the relay service in the journal, dnet-tui's log of changes.
+"""Records the activity of the relay service in the journal, dnet-tui's log of changes.
 
-The relay service is a temporary swarm service that dnet-tui starts to reach nodes without SSH. Its start and its
-removal are logged, and so is the removal of objects that earlier dnet-tui sessions left behind.
+The relay service is a temporary swarm service. dnet-tui starts it to access nodes that SSH cannot reach. The journal
+gets an entry when the service is started and when it is removed. It also gets an entry when dnet-tui cleans up after
+the relay service of an earlier session.
 """
 
 from __future__ import annotations
@@ -25,8 +26,9 @@ _REACHED = f"These nodes were reached through a temporary service with root righ
 
 
 class LinkJournal:
-    """Writes entries to the log of changes when this session starts or removes the relay service, the temporary swarm
-    service that reaches nodes without SSH.
+    """Records the start and removal of the relay service in the journal (the log of changes).
+
+    The relay service is a temporary swarm service. dnet-tui starts it to access nodes that SSH cannot reach.
     """
 
     def __init__(self, journal: Journal, context: str) -> None:
@@ -37,8 +39,10 @@ class LinkJournal:
         self._reached: set[str] = set()
 
     def add(self, record: RelayRecord, snapshot: Snapshot, now: float) -> None:
-        """Logs one event of the relay service (the temporary swarm service that reaches nodes without SSH), such as its
-        start or removal. Raises ``OSError`` if the log cannot be written.
+        """Logs one event, such as the start or removal of the relay service.
+
+        The relay service is a temporary swarm service that gives access to nodes that SSH cannot reach. Raises
+        ``OSError`` if the log cannot be written.
         """
         if record.action == "connection":
             self._reached.update(record.names)
@@ -76,11 +80,10 @@ class LinkJournal:
         self._journal.append(entry)
 
     def _settle_starts(self, *, has_ended: bool) -> None:
-        """Updates each pending "start" log entry to "done" if dnet-tui has now connected to all the nodes that it
-        lists.
+        """Records the result of each pending request to start the relay service, which gives access to nodes.
 
-        ``has_ended`` means that the relay service, through which the nodes are reached, has been removed. The other
-        pending entries are then marked as failed.
+        A request is done once dnet-tui has connected to all the requested nodes. ``has_ended`` is true if the relay
+        service has been removed. Every request that is not done is then marked as failed.
         """
         for start in tuple(self._pending.values()):
             missing = [name for name in start.nodes if name not in self._reached]

@@ -31,10 +31,10 @@ class OverwriteCheck:
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
-        """Returns a warning if a later update has overwritten settings that dnet-tui just changed; otherwise empty.
+        """Returns a warning if a later update has overwritten settings that dnet-tui just changed; otherwise ``""``.
 
-        To save API requests, a service or node is inspected only if its version has increased. Pass ``final`` to
-        inspect it regardless.
+        To save API requests, a service or node is inspected only if its version has increased since the last call. If
+        ``final`` is true, all the changed services and nodes are inspected.
         """
         snapshot = self._snapshot()
         for target in self._targets:

@@ -1,7 +1,7 @@
 """Applies a change to a stack, such as a deploy or a rollback.
 
-It locks the stack against concurrent changes, and waits for each service's ``depends_on`` before updating the service.
-It then saves the stack's new state as a revision, so that it can be rolled back to later.
+The stack is locked against concurrent changes. Each service is updated only once the services in its ``depends_on`` are
+ready. Finally, the stack's new state is saved as a revision, to which the user can roll back later.
 """
 
 from __future__ import annotations
@@ -59,10 +59,9 @@ class StackRun:
         self._unsent = self.prepared.compiled.writes
 
     async def run(self, send: Callable[[], Awaitable[Outcome]]) -> Outcome:
-        """Locks the stack, calls ``send`` to send the API requests, saves a revision of the stack and releases the
-        lock.
+        """Locks the stack, applies the change, saves the stack's new state as a revision, and releases the lock.
 
-        ``send`` must call ``before_write`` before each API request.
+        ``send`` is the function that makes the API requests. It must call ``before_write`` before each request.
         """
         request = self.prepared.plan.request
         try:
@@ -105,7 +104,9 @@ class StackRun:
         )
 
     async def before_write(self, step: ApiCall, so_far: Outcome) -> str:
-        """Waits until the services that the API request ``step`` depends on (``depends_on``) are ready.
+        """Delays the API request that deploys a service until the services in its ``depends_on`` are ready.
+
+        ``step`` is the request that is about to be sent. ``so_far`` is the outcome of the earlier requests.
 
         Returns ``""`` if the request may now be sent. Otherwise returns an error message, for example because a
         dependency failed or the stack's lock was lost.
@@ -133,9 +134,10 @@ class StackRun:
         return ""
 
     async def _wait(self, goals: tuple[Watch, ...], dependent: str) -> str:
-        """Waits until the services in ``goals``, on which the service ``dependent`` depends, are ready.
+        """Waits until the dependencies of a service are ready.
 
-        Returns an error message if one of them fails or the wait times out, else ``""``.
+        ``goals`` has one entry per dependency. ``dependent`` is the name of the waiting service, for progress messages.
+        Returns an error message if a dependency fails or the wait times out, else ``""``.
         """
         limit = self.prepared.plan.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9
         waiting, last_text = [goal.name for goal in goals], ""
@@ -158,9 +160,9 @@ class StackRun:
     def _is_ready(self, goal: Watch, status: Convergence) -> bool:
         """Returns whether a service is ready, so that the services that depend on it can be deployed.
 
-        If no old tasks are being replaced, it is enough that all tasks are running. There is no need to wait out
-        ``--update-monitor``, because Swarm reports a task with a health check as running only once it is healthy. Jobs
-        and rolling updates must have finished.
+        A job or a rolling update must have finished. Any other service is ready as soon as all its tasks are running.
+        Swarm reports a task as running only after its health check has passed, so there is no need to wait for
+        ``--update-monitor`` as well.
         """
         service = self.cluster.snapshot.services.get(goal.service_id)
         if status.progress.ended or goal.replaces or service is None or service.is_job:
@@ -200,10 +202,9 @@ class StackRun:
 
 
 async def changed_by_others(engine: Lookup, failed: Prepared, outcome: Outcome) -> list[str]:
-    """Returns the names of the stack's services that someone else has changed or stopped since the change ``failed``
-    began.
+    """Returns the names of the services that someone else changed or stopped during a failed change to their stack.
 
-    An automatic rollback of the failed change would also revert those other changes. Raises ``BackendError``.
+    An automatic rollback of the stack would undo that person's work too. Raises ``BackendError``.
     """
     change, before = failed.compiled.stack, failed.snapshot.services
     assert change is not None
@@ -245,10 +246,10 @@ def stopped_meanwhile(compiled: Compiled, goals: Sequence[Goal], snapshot: Snaps
 
 
 def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot) -> None:
-    """Deletes the saved progress of a stack's interrupted deploys and rollbacks, so that they are no longer offered for
-    recovery.
+    """Deletes the crash recovery records of a stack's interrupted deploys and rollbacks.
 
-    They are obsolete once the command ``request`` has deployed, rolled back or removed the same stack.
+    ``request`` is a command that has just run. If it deployed, rolled back or removed the stack, the records are
+    obsolete, and dnet-tui should stop offering to resume them.
     """
     if not isinstance(request, StackDeploy | StackRollback | StackRemove):
         return
@@ -261,9 +262,10 @@ def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot
 
 
 async def record_result(engine: Lookup, outcome: Outcome, *, succeeded: bool) -> None:
-    """Marks the stack revision that a command saved as ``deployed`` or ``failed``, once its rolling updates have ended.
+    """Sets the status of a stack's new revision to ``deployed`` or ``failed``.
 
-    If the engine returns an error, the revision keeps the status ``unconfirmed``.
+    Call this after the stack's rolling updates have ended. If the engine returns an error, the revision keeps the
+    status ``unconfirmed``.
     """
     if outcome.revision and outcome.state is OutcomeState.DONE:
         with contextlib.suppress(BackendError):

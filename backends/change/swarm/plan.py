@@ -149,7 +149,10 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
     if others:
         lines.append(f"{listing(others)} {'is' if len(others) == 1 else 'are'} permanently dropped from the managers.")
     cautions = ["If the other managers can still be started, start them instead: then nothing is lost."]
-    then = "to rejoin one: run docker swarm leave --force on it, docker node rm here, then type :join HOST manager"
+    then = (
+        "to add a former manager again: run docker swarm leave --force on that machine and docker node rm on this "
+        "manager, then enter :join HOST manager"
+    )
     facts = (
         ("others", then),
         ("workers", "reconnect to this manager automatically"),

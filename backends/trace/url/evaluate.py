@@ -15,8 +15,9 @@ from backends.trace.url.evidence import UrlEvidence
 
 @dataclass(frozen=True, slots=True)
 class UrlPath(TracedPath):
-    """The step-by-step result of an HTTP request. It counts as successful only if ``served``; an open port is not
-    enough.
+    """The step-by-step result of an HTTP request.
+
+    ``served`` is true if the request got a successful HTTP response. An open port alone does not count as success.
     """
 
     served: bool = False
@@ -90,11 +91,10 @@ def _inside_steps(evidence: UrlEvidence) -> list[Step]:
 
 
 def _root_fault(evidence: UrlEvidence, steps: list[Step]) -> NetworkFault | None:
-    """Returns the first problem that the HTTP request ran into inside the swarm, such as a closed port or a missing
-    route.
+    """Returns the first problem that the HTTP request ran into inside the swarm, such as a closed port.
 
-    A certificate problem is skipped if an external load balancer hides the certificate from clients, or if the proxy
-    has no route for the host and therefore no certificate for it.
+    A certificate problem is ignored in two cases. Behind an external load balancer, clients never see the certificate.
+    If the proxy has no route for the host, the wrong certificate is only a symptom of the missing route.
     """
     faults = {hop.name: fault for hop, fault in reversed(steps) if fault is not None}
     certificate = evidence.response.certificate if evidence.response is not None else None
@@ -107,7 +107,8 @@ def _root_fault(evidence: UrlEvidence, steps: list[Step]) -> NetworkFault | None
 def _is_ours(evidence: UrlEvidence) -> bool:
     """Returns whether this swarm is supposed to serve the URL's host name.
 
-    That is the case if a proxy route names the host, or if an unrecognized proxy was seen forwarding the request.
+    That is the case if a reverse proxy has a route for the host. If dnet-tui cannot read the proxy's routes, it is
+    enough that the proxy was seen forwarding the request.
     """
     return knows_host(evidence.routes, evidence.url.host) or (evidence.proxy is None and evidence.dialled is not None)
 
@@ -115,7 +116,7 @@ def _is_ours(evidence: UrlEvidence) -> bool:
 def _cause(evidence: UrlEvidence, outer: NetworkFault | None, inner: NetworkFault | None) -> NetworkFault | None:
     """Chooses which of two problems to report as the reason why a URL fails.
 
-    ``outer`` was found outside the swarm, in DNS or at an external load balancer. ``inner`` was found inside the swarm.
+    ``outer`` is a problem with DNS or with an external load balancer. ``inner`` is a problem inside the swarm.
     """
     if not evidence.outside:
         # Users may resolve a name that the client does not.
@@ -132,8 +133,11 @@ def _cause(evidence: UrlEvidence, outer: NetworkFault | None, inner: NetworkFaul
 def _hops(before: list[Step], inside: list[Step], inner: NetworkFault | None, *, served: bool) -> tuple[TraceHop, ...]:
     """Returns the result of each step of a URL test, for display.
 
-    A failed step inside the swarm is shown as unknown if the request succeeded anyway, or if the step comes after the
-    one that caused the failure.
+    ``before`` holds the steps outside the swarm, such as the DNS lookup. ``inside`` holds the steps inside the swarm,
+    and ``inner`` is the first problem found there. ``served`` is true if the request succeeded.
+
+    If the request succeeded, failed steps inside the swarm are shown as unknown. Failed steps after the one that found
+    ``inner`` are also shown as unknown, except for the HTTP response itself.
     """
     hops, explained = [hop for hop, _ in before], False
     for hop, fault in inside:
@@ -165,7 +169,10 @@ def _summary(evidence: UrlEvidence, hops: tuple[TraceHop, ...], *, served: bool)
 
 
 def _status(evidence: UrlEvidence, fault: NetworkFault | None) -> str:
-    """Returns a note such as ``the client gets status 502``; empty if ``fault.message`` already has that status."""
+    """Returns a note with the HTTP error status that the client received, such as ``the client gets status 502``.
+
+    Returns ``""`` if there is no error status, or if ``fault.message`` already mentions the status.
+    """
     response = evidence.outside_response if evidence.outside else evidence.response
     if fault is None or response is None or response.status < 400 or str(response.status) in fault.message:
         return ""
@@ -179,7 +186,13 @@ def _impact(
     inner: NetworkFault | None,
     inside: list[Step],
 ) -> str:
-    """Returns a note to show with a URL's main problem: a second problem, or which part of the path still works."""
+    """Returns a note to show with the main problem of a URL test, ``fault``.
+
+    The note describes a second problem if there is one. Otherwise it says which part of the path still works.
+
+    ``outer`` is the problem found outside the swarm, and ``inner`` is the problem found inside. ``inside`` holds the
+    test's steps inside the swarm.
+    """
     if fault is None:
         return ""
     later = [
@@ -188,8 +201,8 @@ def _impact(
     if other := next((one for one in (outer, inner, *later) if one is not None and one is not fault), None):
         return other.message.removesuffix(".")
     if evidence.response is not None and http.is_served(evidence.response) and inside[-1][0].result is HopResult.PASS:
-        how = f"on {evidence.place(evidence.entry)}" if fault is outer else "apart from that"
-        return f"{how}, {inside[-1][0].evidence}"
+        lead_in = f"on {evidence.place(evidence.entry)}," if fault is outer else "the test request succeeded:"
+        return f"{lead_in} {inside[-1][0].evidence}"
     working = [
         evidence.place(one) for one, result in evidence.connected.items() if result == "open" and one in evidence.nodes
     ]

@@ -64,10 +64,11 @@ class CommandHistory:
         self._at, self._draft = len(self._lines), ""
 
     def walk(self, step: int, typed: str) -> str | None:
-        """Returns the previous (``step=-1``) or next (``step=1``) command in the history.
+        """Returns the previous (``step=-1``) or next (``step=1``) command in the history; ``None`` if there are no
+        more.
 
-        Only commands that start with what the user had typed before browsing are considered. Stepping past the newest
-        one returns that typed text. Returns ``None`` if there is nothing further in that direction.
+        ``typed`` is the prompt's current text. When browsing starts, that text becomes a prefix filter: commands that
+        do not start with it are skipped. Stepping past the newest command returns the prefix itself.
         """
         if not self.browsing:
             self._draft = typed

@@ -171,7 +171,7 @@ def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
     elif row.container is not None:
         status = container_health(row.container).state
     else:
-        return "unknown", "not listed"
+        return "unknown", "unknown"
     return status, "in use" if status in ("running", "healthy") else status
 
 

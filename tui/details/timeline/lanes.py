@@ -84,7 +84,8 @@ def lane_histories(
 ) -> list[LaneHistory]:
     """Returns the rows of the timeline chart, one per node or service, in display order.
 
-    A node or service gets a row if one of ``incidents`` involves it, or if the predicate ``keeps`` returns true for it.
+    Every node or service involved in one of ``incidents`` gets a row. ``keeps`` is a function that selects further
+    nodes and services to show.
     """
     by_lane: defaultdict[Key, list[Incident]] = defaultdict(list)
     for incident in sorted(incidents, key=lambda incident: incident.start):

@@ -140,7 +140,11 @@ class ChangeFlow:
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         """Previews, confirms and runs docker commands, such as ``docker service scale web=3``.
 
-        All ``lines`` share one confirmation, but a pasted script is confirmed one command at a time.
+        The user confirms all the entries of ``lines`` together. If one entry holds several commands, as a pasted script
+        does, those commands are confirmed one at a time.
+
+        ``typed`` is the text that the user entered at the ``:`` prompt. It is restored if a command is rejected. If
+        ``dry`` is true, the commands are only previewed.
         """
         if dry and (verb := help_target(lines[0].split())) is not None:
             self._ui.open_dialog(UsageDialog(self._ui, verb, f"{typed.replace(' --help', '')} "))
@@ -171,9 +175,11 @@ class ChangeFlow:
     ) -> None:
         """Previews a docker command, asks the user to confirm it, and sends it, all in the background.
 
-        If the command comes from an edit form, pass the object's original spec as ``read``, so that concurrent edits
-        are detected. ``dialog`` builds a custom confirmation dialog. If it is given, the user must confirm even a
-        harmless command.
+        ``read`` is for edit forms: it is the object's spec from when the form opened. It is used to detect concurrent
+        edits.
+
+        ``dialog`` is a function that builds a custom confirmation dialog. With a custom dialog, the user must confirm
+        even a harmless command.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -440,8 +446,9 @@ class ChangeFlow:
 
     @contextlib.contextmanager
     def in_flight(self, title: str) -> Iterator[SentChange]:
-        """Registers a docker command as in progress during the ``with`` block, so that the user is warned before
-        quitting.
+        """Registers a docker command as in progress during the ``with`` block.
+
+        If the user tries to quit meanwhile, dnet-tui warns that the command is unfinished.
         """
         change = SentChange(title, asyncio.current_task())
         self._underway.sent.append(change)
@@ -451,9 +458,10 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_running_changes(self, interest: Interest) -> Interest:
-        """Extends ``interest`` (the cluster data to keep refreshing) to track running docker commands.
+        """Returns ``interest`` plus the data needed to show the progress of running docker commands.
 
-        For example, ``docker service update web`` adds the tasks of ``web``.
+        An ``Interest`` lists the cluster data that dnet-tui keeps up to date. For example, while ``docker service
+        update web`` runs, the tasks of ``web`` are added.
         """
         return interest.merged(interest_for([goal for change in self._underway.sent for goal in change.goals]))
 
@@ -507,9 +515,10 @@ class ChangeFlow:
             self._ui.show_message(end.message)
 
     def _report_recheck(self, plan: Plan, end: ChangeResult | None, warnings: Sequence[str]) -> None:
-        """Tells the user whether a docker command took effect, after the engine's response to it was lost.
+        """Tells the user whether a docker command took effect, in the case that the engine's response was lost.
 
-        ``end`` is the result of checking with the engine afterwards, or ``None`` if the result is still unknown.
+        ``end`` is the command's result, as found by asking the engine later. It is ``None`` if the result is still
+        unknown.
         """
         if end is None:
             self._ui.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
@@ -545,18 +554,17 @@ def _is_long(plan: Plan) -> bool:
 
 
 def _has_deploy_notes(plan: Plan) -> bool:
-    """Returns whether ``plan`` is the preview of a ``dnet-tui deploy`` command that has warnings or notes about the
-    Compose file.
+    """Returns whether ``plan`` is for ``dnet-tui deploy`` and has any warnings, or notes about the Compose file.
 
-    Such a preview is shown to the user even if the deploy would change nothing.
+    Such a plan is shown to the user even if the deploy would change nothing.
     """
     return isinstance(plan.request, ComposeDeploy) and bool(plan.file_notes or plan.all_warnings)
 
 
 def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
-    """Returns a ``CONFLICT`` outcome if someone else changed an object while the user edited it in a form.
+    """Returns a ``CONFLICT`` outcome if someone else changed an object while the user was editing it in a form.
 
-    ``read`` is the object's spec from when the form opened. Returns ``None`` if there is no conflict.
+    The parameter ``read`` holds the object's spec from when the form opened. Returns ``None`` if there is no conflict.
     """
     targets = prepared.compiled.targets
     if not isinstance(read, dict) or not targets or targets[0].before == read:
@@ -573,9 +581,10 @@ def _with_skipped_warning(prepared: Prepared, change: _Change) -> Prepared:
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Returns a note such as ``2 more commands were not run``, preceded by ``prefix``.
+    """Returns a note that says how many commands were skipped, such as ``2 more commands were not run``.
 
-    ``then`` is the text of the commands that were skipped. If it is empty, so is the result.
+    The parameter ``then`` holds the text of the skipped commands. The note starts with ``prefix``. Returns ``""`` if no
+    command was skipped.
     """
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1

@@ -302,9 +302,10 @@ class LogsPage(TextPage):
         self._paint()
 
     def _hide(self) -> None:
-        """Hides the log lines of replicas that the user has not selected.
+        """If the user has selected some replicas, hides the log lines of all other replicas.
 
-        If a selected replica's task is replaced, the new task's lines are shown too.
+        Replicas are selected by name, such as ``web.3``. A selection therefore still applies after Swarm replaces the
+        task.
         """
         snapshot, hidden = self.ui.cluster.snapshot, frozenset[str]()
         if self.selected_replicas:

@@ -37,8 +37,7 @@ class GapRow(Struct, frozen=True):
 def _joined(gaps: Iterable[HistoryGap]) -> Iterable[HistoryGap]:
     """Merges data gaps that overlap or are at most a second apart.
 
-    Gaps are merged only if all their fields other than ``start``, ``end`` and ``total`` are equal, so they must have
-    the same data source and reason, and concern the same node or service.
+    Gaps are merged only if they have the same data source, reason and hint, and concern the same node or service.
     """
     runs: dict[HistoryGap, list[HistoryGap]] = {}
     for gap in sorted(gaps, key=lambda gap: gap.start):
@@ -71,13 +70,13 @@ def gap_rows(timeline: Timeline | None) -> Iterable[GapRow]:
 
 def _impact(row: GapRow, now: float) -> str:
     if not row.uncovered:
-        return "some incidents may be missing; only other data sources cover this period"
+        return "some incidents may be missing, because this source has no data for the period"
     first, last = row.uncovered[0].start, row.uncovered[-1].end
     if len(row.uncovered) > 1:
         return f"nothing is known about {len(row.uncovered)} periods from {period(first, last, now)}"
     if (first, last) == (row.gap.start, row.gap.end):
         return "nothing is known about this period"
-    return f"nothing is known from {period(first, last, now)}; otherwise some incidents may be missing"
+    return f"nothing is known from {period(first, last, now)}; some incidents may be missing in the rest of the period"
 
 
 def _detail(row: GapRow, ctx: RenderContext, cells: int) -> Detail:
