@@ -1,4 +1,4 @@
-"""Finds the directory where containerd stores an engine's images, which the Engine API does not report."""
+"""Finds the directory where containerd stores an engine's images. The Engine API does not report this directory."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ _ROOT = re.compile(r"""^\s*root\s*=\s*(["'])(.+?)\1""", re.MULTILINE)
 async def containerd_root(nodes: Nodes | None, node_id: str, engine: EngineInfo | None) -> str:
     """Returns containerd's root directory on a node.
 
-    The result is empty if images are stored under the engine's own root: with the classic image store, or with a
-    containerd that dockerd starts itself.
+    Returns ``""`` if the node's images are stored in Docker's own data directory instead. This is the case with the
+    classic image store, with a rootless engine, and when dockerd starts its own containerd.
     """
     if engine is None or not engine.containerd_store or engine.rootless:
         return ""

@@ -57,9 +57,9 @@ async def compare(cluster: Cluster, objects: Collection[Service | Container | Im
 
 
 async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str) -> tuple[set[str], str]:
-    """Returns the registry digests of the image that ``obj`` uses, and a message to show if there are none.
+    """Returns (registry digests of the image that ``obj`` uses, message to show if no digest was found).
 
-    If ``name`` is ``nginx:1.27``, only digests from the ``nginx`` repository count.
+    ``name`` is the image reference, such as ``nginx:1.27``. Digests from other repositories are ignored.
     """
     if isinstance(obj, Service):
         return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest to compare with the registry's"
@@ -82,8 +82,9 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
 def _may_query_registry(details: Json, image: Image, name: str) -> bool:
     """Returns whether an image can be looked up in its registry without leaking a private name.
 
-    For example, the name of a locally built ``myapp`` must not be sent to Docker Hub. Having a digest does not prove
-    that an image was pulled: with containerd, built images have one too.
+    For example, the name of a locally built ``myapp`` must not be sent to Docker Hub. So a Docker Hub image is looked
+    up only if there is evidence that it was pulled. A digest is no such evidence, because containerd gives built images
+    a digest too.
     """
     pulls = nested(details, "Identity", "Pull") or ()
     if repository(name) in {repository(with_tag(str(nested(pull, "Repository")))) for pull in pulls}:

@@ -144,7 +144,10 @@ class TlsPipe(EngineStream):
                 return
 
     async def read(self) -> bytes:
-        """Returns the next bytes; ``b""`` after ``close_notify``. Raises ``OSError`` if the connection broke."""
+        """Returns the next decrypted bytes, or ``b""`` once the peer has ended its output (TLS ``close_notify``).
+
+        Raises ``OSError`` if the connection broke.
+        """
         while not self._ended:
             parts = []
             try:

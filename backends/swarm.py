@@ -62,13 +62,16 @@ class SwarmCluster(EngineCluster):
         failover: bool = True,
         on_demand: bool = False,
     ) -> None:
-        """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
+        """Creates a cluster whose main connection is ``engine``.
 
-        To connect to another node, the ``providers`` are tried in order, and then ``logins`` (SSH). If the ``relay``
-        policy allows it, a temporary swarm service can be used instead of SSH.
+        To connect to another node, the cluster tries the ``providers`` in order, and then ``logins`` (SSH). The other
+        options are:
 
-        With ``failover``, the cluster switches to another manager if ``engine`` fails. With ``on_demand``, ``watch``
-        never connects to other nodes; only ``connect_all`` and requests to a specific node do.
+        - ``connect_nodes``: if false, no other node is ever contacted.
+        - ``relay``: decides whether a temporary swarm service may be used instead of SSH.
+        - ``failover``: if true, the cluster switches to another manager when ``engine`` fails.
+        - ``on_demand``: if true, the ``watch`` method opens no connections. A node is then contacted only by
+          ``connect_all`` or by a request to that node.
         """
         super().__init__(engine, interest=interest)
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
@@ -243,10 +246,11 @@ class SwarmCluster(EngineCluster):
     # -- failover ---------------------------------------------------------------------------------------
 
     def _connected_manager(self, node_id: str) -> Engine | None:
-        """Returns the existing API client for a manager if it can be used for a failover, or else ``None``.
+        """Returns the existing API client for a manager that could take over from the failed main manager.
 
-        The manager must be responding. It must not be connected through dnet-tui's relay service (the temporary swarm
-        service that replaces SSH), because that connection runs through the manager that has failed.
+        Returns ``None`` if the candidate is not responding. Also returns ``None`` if the candidate is reached through
+        dnet-tui's relay service (a temporary swarm service that replaces SSH). Relayed connections pass through the
+        main manager, so they fail with it.
         """
         link, status = self.snapshot.links.get(node_id), self.access_status(node_id)
         if link is None or link.state is not LinkState.LIVE or (status is not None and status.relay is not None):
@@ -254,10 +258,12 @@ class SwarmCluster(EngineCluster):
         return self._others[node_id].engine if node_id in self._others else None
 
     def _new_manager(self, node: Node) -> Engine | None:
-        """Creates an API client for a manager that is a failover candidate, on a new connection.
+        """Creates a new API client for a manager that could take over from the failed main manager.
 
-        The connection never prompts the user, and never uses dnet-tui's relay service (the temporary swarm service that
-        replaces SSH). Returns ``None`` for the manager that dnet-tui connected to at startup.
+        The client never prompts the user. It also never uses dnet-tui's relay service, the temporary swarm service that
+        replaces SSH.
+
+        Returns ``None`` if ``node`` is the manager that dnet-tui connected to at startup.
         """
         if self._links.get(node.id) is self._first_link:
             return None  # this manager is reached only through the endpoint that the user specified
@@ -324,7 +330,10 @@ class SwarmCluster(EngineCluster):
         return self.snapshot.nodes[node_id]
 
     async def _ensure_connected(self, node_id: str) -> None:
-        """Opens a connection to a node's engine if there is none, and waits until it responds or fails."""
+        """Connects to a node's engine if necessary, and waits for the engine to respond.
+
+        Raises ``Unreachable`` if the connection fails or times out.
+        """
         snapshot = self.snapshot
         if not self._connect_nodes or not node_id or node_id == snapshot.node_id or node_id not in snapshot.nodes:
             return
@@ -345,8 +354,10 @@ class SwarmCluster(EngineCluster):
             raise Unreachable(f"{snapshot.nodes[node_id].name}: {link.problem}", hint=link.hint)
 
     def _is_pending(self, node_id: str) -> bool:
-        """Returns whether the connection to a node is waiting for the user to answer a login prompt, or for the swarm
-        task through which dnet-tui will reach the node to start.
+        """Returns whether the connection to a node is held up for a known reason, and so should not time out.
+
+        Either the user has yet to answer a login prompt, or the swarm task that will relay the connection is still
+        starting.
         """
         status = self.access_status(node_id)
         if status is not None and status.relay is not None:

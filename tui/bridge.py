@@ -3,7 +3,7 @@
 A change on an idle screen is shown immediately. Further redraws are limited, to keep key presses responsive:
 
 - By default, there are at most ten per second, or two per second over a slow connection.
-- While changes keep arriving faster than they are drawn, there are half as many.
+- While changes keep arriving faster than they are drawn, that default limit is halved.
 - Above ``STEADY_RATE`` Docker events per second, there are at most three per second.
 - Above ``STORM_RATE`` Docker events per second, there is one every two seconds.
 
@@ -180,7 +180,10 @@ class Bridge:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
     def _reset_tick(self) -> None:
-        """Resumes updating displayed ages, such as ``3s``, every second. Updates slow down while no age changes."""
+        """Resets the timer that refreshes displayed ages, such as ``3s``, to fire every second.
+
+        The timer gradually slows down whenever its refreshes change nothing on screen.
+        """
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()
             self._tick_delay = TICK

@@ -124,7 +124,7 @@ def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
 
 
 def _expand_shorthand(words: Sequence[Word]) -> list[Word]:
-    """Expands ``stop web`` to ``container stop web``."""
+    """Expands a short docker command to its full form. For example, ``stop web`` becomes ``container stop web``."""
     first = SHORT.get(words[0].text, ()) if words else ()
     return [*(replace(words[0], text=text) for text in first), *words[1:]] if first else list(words)
 

@@ -59,10 +59,13 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 def _with_rules(
     view: NetworkState, fault: NetworkFault, failed: Mapping[PortCheck, str], size: int = 60
 ) -> Iterator[NetworkFault]:
-    """Looks for firewall rules that explain the ``failed`` port tests, on both the sending and the receiving nodes.
+    """Adds the blocking firewall rule and its fix to a problem report, ``fault``, and yields the result.
 
-    Yields the problem report ``fault`` with the blocking rule and its fix added. If several nodes need different fixes,
-    yields one report per node.
+    If several nodes need different fixes, yields one report per node. If no rule is to blame, the report is yielded
+    without a firewall fix.
+
+    ``failed`` holds the port tests that failed. The rules of both the sending and the receiving nodes are checked.
+    ``size`` is the packet size in bytes.
     """
     nodes = sorted({id for check in failed for id in check[:2]}, key=view.name)
     decisions = {id: between.firewall_decision(view, id, failed, size) for id in nodes}
@@ -93,8 +96,10 @@ def _with_rules(
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
     """Groups failed connections between nodes, so that a broken node is reported only once.
 
-    Yields (source, target, failed pairs). ``""`` stands for all nodes, so ``("", "n1", …)`` means that none reaches
-    ``n1``.
+    ``pairs`` holds every (source, target) pair of nodes that was tested. ``bad`` holds the pairs that failed.
+
+    Yields (source, target, failed pairs) for each group. An empty source or target stands for all nodes. For example,
+    ``("", "n1", …)`` means that no node reaches ``n1``.
     """
     rest, all_pairs = set(bad), set(pairs)
     if len(all_pairs) > 2 and all_pairs <= rest:
@@ -176,7 +181,10 @@ def _blocked_port_fault(
 def _overlay_faults(
     view: NetworkState, measured: Measurements, reported: set[frozenset[str]]
 ) -> Iterator[NetworkFault]:
-    """Yields a problem if overlay network pings fail between two nodes whose swarm ports are open."""
+    """Yields the problems revealed by failed pings between nodes over overlay networks.
+
+    ``reported`` holds the pairs of nodes that already have a problem report. Those pairs are skipped.
+    """
     small: dict[FaultCause, set[Pair]] = {FaultCause.VXLAN_BLOCKED: set(), FaultCause.ENCRYPTION: set()}
     large: set[Pair] = set()
     for (a, b, id), pings in measured.pings.items():
@@ -202,7 +210,11 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Like ``grouped``, but a failure from node A to B and one from B to A count as the same problem."""
+    """Groups failed connections between nodes, so that a broken node is reported only once.
+
+    Failures from A to B and from B to A count as the same problem. The arguments and results are the same as for
+    ``grouped``.
+    """
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()
     for source, target, within in grouped(both, pairs | both):
@@ -212,9 +224,9 @@ def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str,
 
 
 def _stale_entry_faults(view: NetworkState, network: Network, a: str, b: str) -> tuple[NetworkFault, ...]:
-    """Returns the missing or wrong ARP and VXLAN forwarding entries between nodes ``a`` and ``b``.
+    """Returns problem reports for missing or wrong ARP and VXLAN forwarding entries on nodes ``a`` and ``b``.
 
-    Each node needs these entries to reach the other node's load balancer on the overlay ``network``.
+    Each of the two nodes needs these entries to reach the other's load balancer on the overlay ``network``.
     """
     directions: tuple[Pair, Pair] = ((a, b), (b, a))
     readable = [(one, other) for one, other in directions if (one, network.id) in view.overlays]
@@ -247,9 +259,10 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
 def _mtu_fault(
     view: NetworkState, measured: Measurements, source: str, target: str, within: list[Pair]
 ) -> NetworkFault:
-    """Returns the problem to report when MTU-sized packets are lost between nodes, but smaller ones arrive.
+    """Returns the problem to report when MTU-sized packets are lost between nodes, but smaller packets arrive.
 
-    If the nodes' interfaces have different MTUs, the report names the interface with the smallest.
+    The list ``within`` holds the affected pairs of nodes. If their interfaces have different MTUs, the report names the
+    interface with the smallest MTU.
     """
     a, b = _names(view, source, target)
     bad = [

@@ -178,7 +178,7 @@ def read_body(receive: Callable[[int], bytes]) -> bytes:
 
 
 def _set_timeout(connection: socket.socket, left: float) -> None:
-    """Sets a socket's timeout to ``left`` seconds, using ``SO_RCVTIMEO`` and ``SO_SNDTIMEO``.
+    """Sets a socket's timeout through ``SO_RCVTIMEO`` and ``SO_SNDTIMEO``. ``left`` is the timeout in seconds.
 
     ``socket.settimeout`` is avoided, because it stops ``MSG_WAITALL`` from waiting for all bytes.
     """

@@ -28,8 +28,8 @@ class Bus:
     async def follow(self, since: int) -> AsyncGenerator[list[Obj], None]:
         """Yields batches of Docker events as they are published.
 
-        The first batch holds the buffered events from ``since`` (Unix time in nanoseconds) on. It is empty if ``since``
-        is 0.
+        The first batch replays past events, like ``docker events --since``. The parameter ``since`` is a Unix time in
+        nanoseconds. Pass 0 to get an empty first batch.
         """
         queue = asyncio.Queue[Obj]()
         self.taps.append(queue.put_nowait)

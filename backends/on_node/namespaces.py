@@ -67,9 +67,10 @@ def read_in_container(root: str, path: str, limit: int) -> "tuple[str, str]":
 
 
 def denied_user(pids: "list[int]", path: str) -> str:
-    """Returns the UID of a container process that lacks permission to read the container's file ``path``.
+    """Checks whether any process in a container lacks permission to read a file in that container.
 
-    ``pids`` are the container's processes. Returns an empty string if no such process is found.
+    Returns the UID of the first such process, or ``""`` if there is no such process. ``pids`` lists the container's
+    processes.
     """
     try:
         descriptor = _locate("/proc/%d/root" % pids[0], path)
@@ -157,7 +158,8 @@ def _is_rootless() -> bool:
 def _below_shim(container: str) -> "list[int]":
     """Returns the PIDs of all descendants of the container's containerd shim.
 
-    Used for rootless engines without systemd, which have no cgroups.
+    A container's processes are normally found through its cgroup. This is the fallback for a rootless engine without
+    systemd, where containers get no cgroup.
     """
     if not _is_rootless():
         return []

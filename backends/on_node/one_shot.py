@@ -1,7 +1,9 @@
 """Main program of a temporary swarm task that diagnoses a node to which dnet-tui cannot connect.
 
-It starts a privileged container on the node, and copies the container's output to the task's log, where dnet-tui reads
-it. The job description is compressed JSON in Base64, split across the command-line arguments.
+The program starts a privileged container on the node, and prints the container's output. dnet-tui then reads that
+output from the task's log.
+
+The command-line arguments describe the container to run. Joined together, they are compressed JSON in Base64.
 
 Each printed line has a serial number and up to ``_CHUNK`` bytes of output in Base64. The limit is needed because Docker
 splits longer log lines.
@@ -28,7 +30,11 @@ class DockerSocket:
         self._path = path
 
     def open(self, method: str, url: str, body: bytes = b"", kind: str = "json") -> Any:
-        """Sends a request. Returns the connection as a file, after the response's header. Raises ``OSError``."""
+        """Sends an HTTP request, and returns the connection as a file from which to read the response body.
+
+        ``kind`` completes the request's content type, as in ``application/json``. Raises ``OSError`` if the request
+        fails or the status is not 2xx.
+        """
         with socket.socket(socket.AF_UNIX) as sock:
             sock.settimeout(60)
             sock.connect(self._path)
@@ -45,7 +51,10 @@ class DockerSocket:
         return file
 
     def call(self, method: str, url: str, body: bytes = b"", kind: str = "json") -> Any:
-        """Returns the last JSON object of the response. Raises ``OSError``."""
+        """Sends a Docker API request, and returns the last line of the response, parsed as JSON.
+
+        Raises ``OSError`` if the request fails.
+        """
         with self.open(method, url, body, kind) as file:
             return json.loads((file.read().decode().strip() or "{}").splitlines()[-1])
 
@@ -55,9 +64,10 @@ class DockerSocket:
 
 
 def _start(engine: DockerSocket, job: "dict[str, Any]") -> Any:
-    """Imports the image in ``job``, starts a container from it, and returns the container's attached stdin and stdout.
+    """Imports an image and starts a container from it. Returns a file attached to the container's stdin and output.
 
-    The steps are the same as in ``backends.probe.helper.run``.
+    ``job`` holds the image as a Base64 tar archive, and the container's name and settings. The steps are the same as in
+    ``backends.probe.helper.run``.
     """
     url = "/images/create?fromSrc=-&changes=LABEL+%s%%3D1" % job["label"]
     imported = engine.call("POST", url, base64.b64decode(job["image"]), "x-tar")

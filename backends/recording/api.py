@@ -29,7 +29,7 @@ class RecordedHistory(Protocol):
         """Returns the periods in which the recorder was running and connected, oldest first."""
 
     def state_at(self, at: float) -> Snapshot:
-        """Returns the last state recorded at or before ``at``, including its metrics."""
+        """Returns the cluster's state and metrics as of the given time, using the last record up to that time."""
 
     def events(self, since: float, until: float, limit: int) -> Sequence[Event]:
         """Returns the newest ``limit`` events of a period, oldest first."""
@@ -45,32 +45,34 @@ class RecordedHistory(Protocol):
     ) -> Sequence[tuple[float, str, Node | Service | Task | Container | None]]:
         """Returns the change history of all objects of one kind, such as all tasks, as (time, ID, object) tuples.
 
-        It lists each object as it was at ``since``, then each change up to ``until``. The object is ``None`` if it was
-        removed at that time.
+        The list starts with each object as it was at the start of the given period. Every change during the period
+        follows. A removal has ``None`` in place of the object.
         """
 
     def manager_problems(self, since: float, until: float) -> Sequence[tuple[float, str]]:
-        """Returns (time, error message) for the manager's status at ``since``, and for each change up to ``until``.
+        """Returns the errors that the recorder got from its swarm manager in a period, as (time, message) pairs.
 
-        The message says why the manager could not list the swarm's objects, such as a lost quorum. It is empty while
-        the manager works.
+        The first pair gives the status at the start of the period. Each later pair is a change of status.
+
+        A message says why the manager could not list the swarm's objects, for example because the quorum was lost. An
+        empty message means that the manager was working.
         """
 
     def history(self, name: str, at: float) -> Sequence[Load]:
-        """Returns the CPU and memory samples leading up to ``at``, oldest first, for drawing a graph.
+        """Returns the CPU and memory samples for a graph that ends at the given time, oldest first.
 
-        ``name`` identifies a node or container, as in ``Cluster.history``. The recording has fewer samples than a live
-        cluster, so each is repeated to fill the graph.
+        ``name`` identifies a node or container, as in ``Cluster.history``. A recording has fewer samples than a live
+        cluster, so each sample is repeated to fill the graph.
         """
 
     def traffic_at(self, at: float, by_task: bool) -> Traffic | None:
-        """Returns the network connections last recorded before ``at``; ``None`` if there are none.
+        """Returns the network connections last recorded before the given time, or ``None`` if there is no such record.
 
-        They are grouped by task if ``by_task`` is true, otherwise by service.
+        The connections are grouped by task if ``by_task`` is true, otherwise by service.
         """
 
     def alarms_at(self, at: float) -> Sequence[Alarm]:
-        """Returns the alarms that were active at ``at``, and the most recently resolved ones."""
+        """Returns the alarms that were active at the given time, and the alarms most recently resolved by then."""
 
     def last_lines(self, task_id: str) -> Sequence[str] | None:
         """Returns the end of a failed task's log; ``None`` if it was not recorded."""

@@ -1,6 +1,7 @@
-"""The connection to a node through dnet-tui's relay task on that node, used instead of an SSH login.
+"""The connection to a node through dnet-tui's relay service, a temporary swarm service that replaces SSH.
 
-The task gives access to the node's Docker socket. Commands run in a helper container that enters the node's namespaces.
+The service's task on the node (the relay task) gives access to the node's Docker socket. Commands run in a helper
+container that enters the node's namespaces.
 """
 
 from __future__ import annotations
@@ -46,9 +47,9 @@ _LOGIN_SHELL = (
 
 
 class RelayNodeLink(NodeLink):
-    """A connection to a node through dnet-tui's relay task on that node.
+    """A connection to a node through dnet-tui's relay service, a temporary swarm service that replaces SSH.
 
-    It cannot be reopened, because the task exits when its only connection ends.
+    The connection cannot be reopened, because the service's task on the node exits when the connection ends.
     """
 
     def __init__(
@@ -59,10 +60,12 @@ class RelayNodeLink(NodeLink):
         labels: Mapping[str, str],
         start_hub: Callable[[Engine], Awaitable[Hub]] | None = None,
     ) -> None:
-        """``labels`` are added to the containers that this object starts on the node.
+        """Wraps the ``connection`` to a relay task, the swarm task through which dnet-tui reaches ``node``.
 
-        Pass ``start_hub`` if the relay task is not on the node's host network. It starts a container on the host
-        network, through which ``connect`` then opens TCP connections.
+        ``labels`` are added to the containers that this object starts on the node.
+
+        Pass the function ``start_hub`` if the relay task is not on the node's host network. That function must start a
+        container on the host network. The ``connect`` method then opens TCP connections through this container.
         """
         self.endpoint = f"swarm://{node.name}"
         self._node, self._connection, self._engine_for, self._start_hub = node, connection, engine_for, start_hub
@@ -141,7 +144,7 @@ class RelayNodeLink(NodeLink):
         return str(as_object(await engine.inspect(Key(Kind.IMAGE, f"{self._node.id}/{image}"))).get("Id") or "")
 
     def abort(self) -> None:
-        """Drops the connection, which makes the node's relay task exit.
+        """Drops the connection to the node. The swarm task at the other end then exits.
 
         Containers that were started through the connection exit too, because their stdin is closed.
         """

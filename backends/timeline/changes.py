@@ -1,6 +1,7 @@
 """Combines the updates of a stack's services into one deploy on the timeline.
 
-It also adds details from dnet-tui's stored stack revisions, and from its journal of the commands that it has run.
+Two sources supply further details: the stack states that dnet-tui saves at each deploy (revisions), and dnet-tui's log
+of the commands it has run (the journal).
 """
 
 from __future__ import annotations
@@ -27,9 +28,9 @@ _MAX_SERVICES = 4
 
 
 def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
-    """Merges the service updates that belong to one stack deploy into a single incident.
+    """Merges the service updates that belong to one stack deploy into a single timeline entry (``Incident``).
 
-    Each of ``incidents`` is an update of one service. Failed updates and rollbacks stay separate.
+    Each item of ``incidents`` is an update of one service. Failed updates and rollbacks stay separate entries.
     """
     by_stack: dict[str, list[Incident]] = defaultdict(list)
     result: list[Incident] = []
@@ -114,8 +115,8 @@ def _revision_incident(past: Past, revision: StackRevision, created: float, upda
 def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
     """Adds the commands from dnet-tui's journal (its log of the changes it has made) to the timeline.
 
-    A command that caused an incident, such as a deploy, is attached to it as evidence. Any other command becomes an
-    incident of its own.
+    If a command caused one of the timeline's entries (``incidents``), the command is added to that entry's evidence.
+    Any other command gets an entry of its own.
     """
     result = list(incidents)
     requested: dict[Key, list[int]] = defaultdict(list)

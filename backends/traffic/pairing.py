@@ -41,7 +41,10 @@ class Lifetime(NamedTuple):
     """True if the connection is treated as closed only because its node is no longer monitored."""
 
     def with_other(self, other: Lifetime) -> Lifetime:
-        """Given a connection's lifetime as seen from each of its two ends, returns the more reliable one."""
+        """Chooses between a connection's lifetime as seen from this end, and as seen from the ``other`` end.
+
+        An end that is still monitored is preferred. After that, an end that saw the connection close is preferred.
+        """
         if self.unread != other.unread:
             return other if self.unread else self
         return other if other.closed else self
@@ -125,7 +128,8 @@ class _ServerSocket(NamedTuple):
 def pair(tables: Tables, owners: Owners, after: float = 0.0) -> Pairing:
     """Works out who talks to whom, by matching each connection's client socket with its server socket.
 
-    TCP connections first seen since the timestamp ``after`` count as newly opened.
+    The parameter ``after`` is a timestamp. A TCP connection counts as newly opened if it was first seen at that time or
+    later.
     """
     return _PairingBuilder(tables, owners, after).run()
 
@@ -189,7 +193,10 @@ class _PairingBuilder:
             self._result.accepted += 1
 
     def _network(self, member: Member, address: str) -> str:
-        """Returns the name of the Docker network that a container's own ``address`` belongs to; empty if unknown."""
+        """Returns the name of the Docker network on which a container has the IP ``address``, or ``""`` if unknown.
+
+        ``member`` is the container.
+        """
         network = self._owners.owner(member.node_id, address).network
         # If the network is unknown and the container is a task, assume docker_gwbridge, a task's only local network.
         return network.name if network else GATEWAY if member.group != member.id else ""
@@ -243,9 +250,9 @@ class _PairingBuilder:
         self._count(_FlowKey(member.flow_endpoint, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Returns whether ``node`` publishes the container port ``port``, such as 80 in ``-p 8080:80``.
+        """Returns whether ``node`` forwards one of its published ports to ``port`` of a service or container.
 
-        ``group`` is a service ID, or a standalone container's short ID.
+        For ``-p 8080:80``, ``port`` is 80. ``group`` is the service's ID, or the standalone container's short ID.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 
@@ -297,7 +304,11 @@ class _PairingBuilder:
                 self._count(flow_key, arrival.lifetime)
 
     def _find_caller(self, arrival: _ServerSocket) -> _FlowKey | None:
-        """Identifies a connection's client from the server's socket alone. Returns ``None`` to hide the connection."""
+        """Identifies a connection's client from the server's socket alone, and returns the key to count it under.
+
+        Returns ``None`` if the connection should be left out of the traffic view. An example is a connection from a
+        container to itself.
+        """
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)
         network = self._owners.owner(member.node_id, end.local).network
@@ -349,10 +360,10 @@ class _PairingBuilder:
         return parties.pop() if len(parties) == 1 else self._owners.service(clients.pop().group)
 
     def _may_have_called(self, member: Member) -> bool:
-        """Returns whether the container ``member`` may have opened TCP connections that dnet-tui did not observe.
+        """Returns whether a container (``member``) may have opened TCP connections that dnet-tui did not see.
 
-        This is the case if the kernel counted more connections than were observed, as happens with very short ones. It
-        is also the case if there is no data for the container.
+        dnet-tui samples the socket table, so it misses very short connections. The result is true if the kernel's count
+        of opened connections is higher than dnet-tui's. It is also true if there is no data for the container.
         """
         table = self._tables.get((member.node_id, member.id))
         return table is None or table.opened > table.calls

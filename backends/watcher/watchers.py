@@ -112,9 +112,9 @@ class Watchers:
         self._unsubscribe = store.subscribe(self._changed)
 
     def watch(self, interest: Interest) -> None:
-        """Tells the monitoring script on each node which data the UI needs: metrics, processes or connections.
+        """Tells the metrics collector on each node which data the UI needs: metrics, processes or network connections.
 
-        Starts the scripts if needed.
+        Starts the collectors if they are not running yet.
         """
         request = WatchRequest(
             load=LOAD if interest.load or interest.processes else SLOW,
@@ -172,7 +172,7 @@ class Watchers:
                 )
 
     def _sync_nodes(self) -> None:
-        """Starts collecting metrics from the node that dnet-tui is connected to, and from every node that responds.
+        """Starts collecting metrics from every node that dnet-tui can reach.
 
         Stops collecting from nodes that have left the swarm.
         """
@@ -189,9 +189,10 @@ class Watchers:
             self._tasks[node_id] = task
 
     async def _follow(self, node_id: str) -> None:
-        """Collects a node's metrics and connections until cancelled.
+        """Collects a node's metrics and its containers' network connections until cancelled.
 
-        After a failure, it waits and tries again. The wait ends early if the node reconnects.
+        After a failure, waits and tries again. The wait ends early if the state of dnet-tui's connection to the node
+        changes.
         """
         pause = _RETRY_DELAY
         while True:
@@ -215,7 +216,10 @@ class Watchers:
                         await self._links_changed.wait()
 
     def _shown(self) -> set[str] | None:
-        """Returns the short container IDs and node IDs whose metrics are on screen, or ``None`` to mean all."""
+        """Returns the IDs of the nodes and containers whose metrics are on screen. Container IDs are in short form.
+
+        Returns ``None`` if the UI needs the metrics of all nodes and containers.
+        """
         interest, index = self._on_screen, relations(self._store.snapshot)
         ids = [container.id for service in interest.services for container in index.containers_of(service)]
         return None if interest.all_load else {id[:ID_LENGTH] for id in (*ids, interest.processes)} | interest.visible
@@ -225,9 +229,10 @@ class Watchers:
         return link.state if link is not None else None
 
     async def _read(self, node_id: str) -> None:
-        """Collects a node's metrics by running the watcher, a small metrics program, there until it exits.
+        """Runs dnet-tui's metrics collector on a node and stores its reports. Returns when the collector exits.
 
-        If the watcher cannot be started, uses Docker's stats API instead and retries the watcher periodically.
+        If the collector cannot be started, Docker's stats API is used instead. Starting the collector is then retried
+        periodically.
         """
         if await self._by_program(node_id):
             return
@@ -240,7 +245,10 @@ class Watchers:
                 retry_at = time.monotonic() + _FALLBACK_PERIOD
 
     async def _by_program(self, node_id: str) -> bool:
-        """Runs dnet-tui's metrics collector on a node until it exits. Returns whether it could be started."""
+        """Runs dnet-tui's metrics collector on a node, and waits for the collector to exit.
+
+        Returns ``False`` if the collector could not be started.
+        """
         try:
             async with self._gate:
                 session = await self._start(node_id)
@@ -253,9 +261,10 @@ class Watchers:
             return False
 
     async def _listen(self, node_id: str, session: ExecSession) -> str:
-        """Sends the metrics collector's code to a node, and handles its reports until the collector exits.
+        """Sends the metrics collector's code to a node, and handles the collector's reports until it exits.
 
-        Returns the interpreter that ran the collector, ``python`` or ``awk``; empty if the node has neither.
+        Returns the name of the interpreter that ran the code: ``python`` or ``awk``. Returns ``""`` if the node has
+        neither interpreter.
         """
         await session.write(METRICS.source())
         sender = asyncio.create_task(self._send_requests(node_id, session))
@@ -329,7 +338,7 @@ class Watchers:
     def _info(self, node_id: str) -> EngineInfo | None:
         """Returns a node's ``docker info`` data.
 
-        Falls back to the ``docker info`` of the Docker engine that dnet-tui connected to at startup.
+        If that data has not been loaded, returns the data of dnet-tui's main Docker engine instead.
         """
         snapshot = self._store.snapshot
         return snapshot.engines.get(node_id) or snapshot.engine

@@ -47,7 +47,10 @@ def exec_targets(
 ) -> tuple[ExecTarget, ...] | str:
     """Returns the containers to offer for ``docker exec`` on a service, task or container, best first.
 
-    If there are none, returns a message that says why.
+    If no container is usable, returns a message that says why. The parameter ``needs`` is a phrase for that message, as
+    in ``web.1 is failed; this needs a running task``.
+
+    ``can_connect`` says whether dnet-tui may open connections to other nodes.
     """
     name = name_of(snapshot, key)
     match key.kind:
@@ -95,7 +98,10 @@ def tasks_unlisted(snapshot: Snapshot, key: Key) -> bool:
 
 
 def unreachable_reason(snapshot: Snapshot, node_id: str, can_connect: bool) -> str:
-    """Returns why a node's engine is unreachable; empty if it is reachable or can be connected on demand."""
+    """Returns the end of a message about an unreachable node, such as ``n2, which is unreachable: REASON``.
+
+    Returns ``""`` if the node's engine is connected, or can be connected on demand.
+    """
     if is_connected(snapshot, node_id):
         return ""
     name = snapshot.node_name(node_id)

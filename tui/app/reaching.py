@@ -47,7 +47,7 @@ class _StoppedWaiting(Exception):
 def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
     """Returns a ``dnet-tui -H ssh://user@manager`` command for the user to run on their own workstation.
 
-    It is suggested when dnet-tui runs on a manager that cannot log in to the other nodes.
+    dnet-tui suggests this command when it is running on a manager and cannot log in to the other nodes from there.
     """
     node = snapshot.nodes.get(snapshot.node_id)
     user, host = "USER", (node.address or node.name) if node is not None else "MANAGER"
@@ -80,10 +80,9 @@ class NodeReach:
         """IDs of the nodes that were reported to the user as not reachable through dnet-tui's relay service."""
 
     async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool, changes: bool) -> bool:
-        """Connects to the nodes that an action needs, asking the user how if SSH fails. Returns ``False`` if the user
-        cancels.
+        """Connects to the nodes that an action needs. If SSH fails, asks the user how to connect instead.
 
-        ``PromptQueue.reach`` describes the options.
+        Returns ``False`` if the user cancels. See ``PromptQueue.reach`` for the keyword arguments.
         """
         limit = None if patient else SETTLE
 
@@ -126,15 +125,16 @@ class NodeReach:
         return True
 
     async def offer(self) -> None:
-        """Shows the dialog that offers other ways to connect, for all nodes where SSH has failed. The user asked for
-        it.
+        """Handles the user's request to connect to the nodes where SSH has failed.
+
+        Opens the dialog that offers other ways to connect to those nodes.
         """
         self._nodes.connect_all()
         with contextlib.suppress(_StoppedWaiting):
             await self._settle()
             node_ids = blocked_nodes(self._workspace.render_context())
             if not node_ids:
-                self._workspace.hint("no node needs another connection method")
+                self._workspace.hint("no node is blocked by an SSH failure")
             elif await self._resolve(node_ids, optional=False, host=False):
                 live = [node_id for node_id in node_ids if is_connected(self._cluster.snapshot, node_id)]
                 if live:
@@ -169,9 +169,10 @@ class NodeReach:
     async def _attempt(
         self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None
     ) -> None:
-        """Starts connecting to the nodes, and waits until ``done`` returns true, or for at most ``limit`` seconds.
+        """Starts connecting to the nodes, and waits until the callback ``done`` returns true.
 
-        If an SSH key needs its passphrase meanwhile, that prompt opens immediately.
+        ``limit`` is the longest wait in seconds. If an SSH key needs a passphrase during the wait, the user is prompted
+        for it immediately.
         """
         try:
             for node_id in node_ids:
@@ -249,8 +250,11 @@ class NodeReach:
     async def _ask(self, choices: Choices, needed: Sequence[str], optional: bool) -> tuple[bool, str]:
         """Shows the dialog that offers to reach nodes through a temporary swarm service instead of SSH.
 
-        Returns (whether the user agreed, other outcome). The other outcome is ``ssh`` if the user chose to retry SSH,
-        ``obsolete`` if the dialog was no longer needed, and otherwise empty.
+        Returns ``(True, "")`` if the user agrees. Otherwise returns ``False`` with one of these strings:
+
+        - ``"ssh"``: the user chose to retry SSH.
+        - ``"obsolete"``: the dialog closed because it was no longer needed.
+        - ``""``: the user declined.
         """
         dialogs: list[ReachDialog] = []
 
@@ -285,10 +289,11 @@ class NodeReach:
         return True
 
     async def _has_login(self, needed: Sequence[str], ctx: RenderContext) -> bool:
-        """Returns whether logging in to the ``needed`` nodes is worth trying.
+        """Returns whether an SSH login to the ``needed`` nodes is worth trying.
 
-        If there is no SSH key for any of them, asks whether the user has a password. The SSH server cannot be asked
-        instead, because it reveals whether it accepts passwords only after its host key has been trusted.
+        If every failed login lacks an SSH key, only a password can help, so the user is asked whether they have a
+        password. dnet-tui cannot yet tell whether the servers accept passwords. A server reveals that only after its
+        host key has been trusted.
         """
         obstacles = {id: ctx.access_status[id].obstacle for id in self._blocked(needed, ctx, False)}
         keyless = {id: one for id, one in obstacles.items() if one is not None and one.step is SshStep.KEY}
@@ -314,7 +319,8 @@ class NodeReach:
     async def _outcome(self, node_ids: Sequence[str], *, or_question: bool = False) -> bool:
         """Waits until the connection attempts that were just started to these nodes have succeeded or failed.
 
-        With ``or_question``, returns ``True`` as soon as one of the nodes needs an answer to an SSH prompt.
+        If ``or_question`` is true, the wait also ends when the user has to answer an SSH prompt for one of the nodes.
+        Returns ``True`` only in that case.
         """
 
         def asks(ctx: RenderContext) -> bool:
@@ -334,10 +340,9 @@ class NodeReach:
     async def _wait(
         self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None = None
     ) -> None:
-        """Waits until ``done`` returns true, or for at most ``limit`` seconds, and shows the nodes' connection
-        progress.
+        """Waits until the callback ``done`` returns true, and meanwhile shows the nodes' connection progress.
 
-        Raises ``_StoppedWaiting`` if the user presses ``esc``.
+        ``limit`` is the longest wait in seconds. Raises ``_StoppedWaiting`` if the user presses ``esc``.
         """
         workspace, waited = self._workspace, 0.0
         progress, pane = WaitingForNodes(workspace, node_ids), workspace.prompt_pane
@@ -361,20 +366,24 @@ class NodeReach:
     def _blocked(self, node_ids: Iterable[str], ctx: RenderContext, host: bool) -> list[str]:
         """Returns the nodes where SSH has failed and the user has yet to choose how to connect.
 
-        With ``host``, the caller needs only an SSH login, so a node is left out if the login works but its Docker
-        engine is not accessible.
+        Pass ``host=True`` if a shell on the node is enough. A node is then left out if its SSH login works and only its
+        Docker engine is inaccessible.
         """
         obstacles = ((id, ctx.access_status[id].obstacle) for id in node_ids if is_blocked(id, ctx))
         return [id for id, obstacle in obstacles if not (host and obstacle and obstacle.step is SshStep.ENGINE)]
 
     def _first_links(self, node_ids: Iterable[str], ctx: RenderContext) -> list[str]:
-        """Returns the nodes whose first connection attempt through dnet-tui's relay service is still in progress."""
+        """Returns the nodes that are still making their first connection through dnet-tui's relay service.
+
+        The relay service is a temporary swarm service that reaches nodes without SSH.
+        """
         relayed = (id for id in node_ids if (status := ctx.access_status.get(id)) and status.relay)
         return [id for id in relayed if (link := ctx.snapshot.links.get(id)) and link.state is LinkState.CONNECTING]
 
     def _can_log_in(self, node_ids: Sequence[str], ctx: RenderContext) -> bool:
-        """Returns whether SSH is likely to work on all these nodes once the user answers their host key or password
-        prompts.
+        """Returns whether SSH is likely to work on all these nodes once the user answers the pending prompts.
+
+        Such a prompt asks the user to trust a host key or to enter a password.
         """
         obstacles = (ctx.access_status[id].obstacle for id in node_ids)
         has_key = not any(one is not None and one.step is SshStep.KEY for one in obstacles)
@@ -399,8 +408,8 @@ class NodeReach:
     def _is_current(self, node_id: str, ctx: RenderContext) -> bool:
         """Returns whether a node's connection status is up to date.
 
-        Right after the user asks for a retry, it is not: the node still counts as failed, but the cause has been
-        cleared and the new attempt has not started.
+        The status is briefly out of date after the user asks for a retry. Until the new attempt starts, the status
+        still says "failed" but no longer gives a reason.
         """
         link, status = ctx.snapshot.links.get(node_id), ctx.access_status.get(node_id)
         failed = link is not None and link.state in (LinkState.DENIED, LinkState.UNREACHABLE)

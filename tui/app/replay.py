@@ -49,7 +49,9 @@ _COMPARED = frozenset({Kind.CONTAINER, Kind.CONFIG, Kind.SECRET})
 
 
 def file_session(path: str, at: str, now: float) -> Session:
-    """Opens the recording file ``path`` for replay at the time ``at``, or at its end if ``at`` is empty.
+    """Opens the recording file ``path`` for replay.
+
+    The parameter ``at`` is the time to show, as the user typed it. If it is empty, the end of the recording is shown.
 
     Does blocking I/O. Raises ``BackendError`` or ``ValueError`` if the file or the time is unusable.
     """
@@ -79,7 +81,12 @@ def file_session(path: str, at: str, now: float) -> Session:
 
 
 async def open_replay(live: Workspace, at: float, key: Key | None, *, settle: bool) -> None:
-    """Opens a read-only view of the cluster ``live`` as it was recorded at time ``at``, or shows an error."""
+    """Opens a read-only view of a cluster's recorded state at the given time, or shows an error.
+
+    The parameter ``live`` is the open cluster whose recording is replayed. ``key`` is the object to select. Set
+    ``settle`` if the time is that of a Docker event. The replay then opens slightly later, so that the event's effects
+    are visible.
+    """
     clusters, session = live.app.clusters, live.session
     try:
         await wait_until(live.cluster, lambda: _is_identified(live.cluster.snapshot), _CONNECT_TIMEOUT)
@@ -126,9 +133,11 @@ def _open_cluster(session: Session, at: float, settle: bool, view: str) -> Repla
 def _start_location(shown: Location, snapshot: Snapshot, key: Key | None) -> Location:
     """Returns the page on which a replay opens.
 
-    If ``key`` is given, it is the list of that object's type, with the object selected. Otherwise it is the page
-    ``shown`` in the live cluster. If replays do not support that page, it is the list of the page's object, or else the
-    Overview.
+    If ``key`` is given, the replay opens on the list that contains that object, with the object selected.
+
+    Otherwise the replay opens on the page that the user was viewing, ``shown``. Some pages, such as a container's log,
+    do not work in a replay. For these, the replay opens on the list that contains the page's object. The last resort is
+    the Overview.
     """
     if key is not None and (view := f"{key.kind.value}s") in {spec.id for spec in LISTS}:
         return Location(view, cursor=key if key.id in getattr(snapshot, view) else None)
@@ -142,7 +151,8 @@ def _start_location(shown: Location, snapshot: Snapshot, key: Key | None) -> Loc
 def _portable(location: Location) -> Location:
     """Makes a page's state usable when switching between a replay and the live cluster.
 
-    The selected row of the Events view is dropped, because the two number their events differently.
+    The Events view loses its selected row, because an event's row number differs between the replay and the live
+    cluster.
     """
     return replace(location, cursor=None) if location.view == "events" else location
 
@@ -264,9 +274,10 @@ class ReplayControls:
     # The present state, to which the replayed time is compared
 
     async def present(self) -> Snapshot | str:
-        """Returns the state to compare the replayed time with: the live cluster's, or the last one in a recording file.
+        """Returns the latest state of the cluster, for comparison with the replayed state.
 
-        Returns an error message instead if the live cluster is not connected.
+        When a file is being replayed, this is the last state in the file. Otherwise it is the live cluster's state, or
+        an error message if the live cluster is not connected.
         """
         if self.live is None:
             return await self.cluster.final_state()
@@ -274,11 +285,10 @@ class ReplayControls:
         return snapshot if snapshot.link.state is LinkState.LIVE else "The live cluster is not connected."
 
     def follow_present(self, on_change: Callable[[], None]) -> Callable[[], None]:
-        """Calls ``on_change`` whenever the live cluster changes, so that its comparison with the replay can be
-        refreshed.
+        """Calls ``on_change`` whenever the live cluster changes. Returns a function that unsubscribes.
 
-        Meanwhile, the live cluster also keeps its containers, configs and secrets loaded. Returns a function that
-        unsubscribes.
+        This keeps a comparison between the replay and the live cluster up to date. While the subscription lasts, the
+        live cluster's containers, configs and secrets are kept loaded for that comparison.
         """
         live = self.live
         if live is None:

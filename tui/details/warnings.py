@@ -87,7 +87,10 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
 
 
 def unusual_settings(engine: EngineInfo) -> tuple[UnusualSetting, ...]:
-    """Finds an engine's unusual settings: first the warnings in ``docker info``, then those dnet-tui detects."""
+    """Finds an engine's unusual settings.
+
+    The warnings from ``docker info`` come first. The results of dnet-tui's own checks follow.
+    """
     messages = [message for text in engine.warnings if (message := text.strip().removeprefix("WARNING:").strip())]
     reported = "\n".join(messages).lower()
     # From API 1.48 on the engine loads the module on demand, and these two fields are always false or absent.

@@ -1,8 +1,10 @@
 """Stores a terminal row compactly as one string, and converts such a string to cells or plain text.
 
-The string holds the row's text without trailing blanks. Each ANSI style (SGR) sequence in it gives the complete style,
-independent of earlier ones. It ends with a newline if the text wraps onto the next row. This takes far less memory than
-the cell objects of avt, the terminal emulation library.
+A string takes far less memory than the cell objects of avt, the terminal emulation library. The format is:
+
+- The string holds the row's text without trailing blanks.
+- Each ANSI style (SGR) sequence gives the complete style, independent of earlier sequences.
+- The string ends with a newline if the text wraps onto the next row.
 """
 
 from __future__ import annotations
@@ -65,15 +67,16 @@ def non_ascii(data: bytes) -> set[str]:
 
 
 def _mark_wide(match: re.Match[str]) -> str:
-    """Replaces each matched character with one placeholder per terminal cell, so that widths can be counted by length.
+    """Replaces a run of possibly double-width characters with one placeholder per terminal cell.
 
-    A double-width character becomes NUL and a space. The NUL lets ``count_rows`` avoid wrapping between its two halves.
+    The length of the result is then the width on screen. A double-width character becomes NUL and a space. The NUL
+    tells ``count_rows`` not to wrap in the middle of that character.
     """
     return "".join(["\0 " if cell_width(char) == 2 else " " for char in match[0]])
 
 
 def count_rows(text: str, columns: int) -> int:
-    """Returns how many terminal rows ``text`` fills when it is wrapped at ``columns``.
+    """Returns how many rows ``text`` fills on a terminal of the given width.
 
     ``text`` may contain ANSI style codes, but no zero-width characters.
     """
@@ -109,9 +112,9 @@ def plain(row: str) -> str:
 
 
 def cells(row: str) -> tuple[list[str], list[str]]:
-    """Splits a terminal row into two lists: the character of each cell, and its ANSI style (SGR) parameters.
+    """Splits a terminal row into cells. Returns (each cell's character, each cell's ANSI style parameters).
 
-    A double-width character takes two cells, the second of which is an empty string.
+    A double-width character takes two cells. The second cell's character is an empty string.
     """
     texts: list[str] = []
     pens: list[str] = []

@@ -25,10 +25,7 @@ async def _fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def _done(view: FormView, outcome: Outcome) -> Location:
-    """Returns the view to open after the form is submitted.
-
-    This is the volume or image list, with the new volume or image selected.
-    """
+    """Returns the page to open after the form is submitted: the volume or image list, with the new item selected."""
     node_id = facts.node_id(view) or view.ctx.snapshot.node_id
     kind = Kind.IMAGE if view.spec is PULL else Kind.VOLUME
     id = nested(outcome.responses[0], "Image") if kind is Kind.IMAGE else "".join(outcome.ids[:1])

@@ -111,7 +111,10 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
 
 
 def _short(problem: FlagError, spelled: str) -> str:
-    """Removes the flag name from an error message, since the message is shown at that flag's field."""
+    """Removes the flag name from an error message, since the message is shown at that flag's field.
+
+    The parameter ``spelled`` is the flag as it is written in the message.
+    """
     marker = f'for "{spelled}" flag: '
     _, separator, reason = problem.message.partition(marker)
     if not separator:
@@ -163,9 +166,10 @@ def _at_field(finding: Diagnostic, fields: Mapping[str, Field]) -> Diagnostic:
 
 
 def field_name(flag: str, fields: Mapping[str, Field]) -> str:
-    """Returns the name of the form field for a flag or argument, such as ``env`` for ``env-add``.
+    """Returns the name of the form field that edits a flag or argument, or ``""`` if there is no such field.
 
-    Returns an empty string if there is no such field.
+    The field usually has the flag's name. Flags that end in ``-add`` or ``-rm`` share a field: ``env-add`` belongs to
+    ``env``.
     """
     if flag in fields:
         return flag

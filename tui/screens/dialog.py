@@ -111,11 +111,11 @@ class Dialog:
         return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
 
     def title(self) -> str:
-        """Returns the title in the top border."""
+        """Returns the title shown in the dialog's top border."""
         raise NotImplementedError
 
     def note(self) -> str:
-        """Returns the text at the right of the top border."""
+        """Returns the text shown at the right end of the dialog's top border."""
         return self.status
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
@@ -123,7 +123,7 @@ class Dialog:
         raise NotImplementedError
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the rows pinned above the buttons while the body scrolls."""
+        """Returns the rows that stay visible above the dialog's buttons while the rest of its content scrolls."""
         return ()
 
     def buttons(self) -> Sequence[Button]:
@@ -131,14 +131,13 @@ class Dialog:
         return ()
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        """Returns (key, label) hints for the bottom border and the footer."""
+        """Returns the key hints shown in the dialog's bottom border and in the app's footer, as (key, label) pairs."""
         return ()
 
     def on_button(self, act: str) -> None:
         """Handles a button press. ``act`` is the button's ID, such as ``cancel``.
 
-        Also called with ``cancel`` when the user presses Escape, and when an inline prompt is replaced by another
-        prompt.
+        Also called with ``cancel`` when the user presses Escape, or when a newer prompt replaces this one.
         """
 
     def intercept_key(self, key: str, character: str | None) -> bool:
@@ -216,7 +215,7 @@ def handle_key(
 def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span) -> Line:
     """Renders a dialog's title followed by the cluster's name, at most ``cells`` columns wide.
 
-    If both do not fit, the title is truncated, so that the cluster's name stays visible.
+    If space is short, the title is truncated so that the cluster's name stays visible.
     """
     cluster: Line = ()
     if dialog.names_cluster:
@@ -389,10 +388,10 @@ class DialogWidget(Widget):
         return painter.strip(line(("│", color), "  ", fit(row, width - 6), "  ", edge), width, base)
 
     def show_keys(self, bar: Bar, hint: Line) -> None:
-        """Shows the dialog's key hints in the footer ``bar``.
+        """Shows the dialog's key hints in the footer, ``bar``.
 
-        A full-screen dialog hides the tab bar, where status messages normally appear. In that case, a non-empty status
-        message ``hint`` is shown instead of the key hints.
+        ``hint`` is the current status message, if any. Status messages normally appear in the tab bar, but a
+        full-screen dialog covers the tab bar. The footer then shows the message instead of the key hints.
         """
         content = self.content
         if hint and self._full_screen:

@@ -17,9 +17,10 @@ class ForwardsUi(PageUi, Protocol):
 
 
 async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
-    """Forwards port ``local`` on this machine to a container's ``port``. Raises ``BackendError``.
+    """Forwards a port on this machine to a port of a container. Raises ``BackendError``.
 
-    If the user seems to have typed the two ports in the wrong order, offers to swap them.
+    ``local`` is the port on this machine, and ``port`` is the container's port. If the user seems to have typed them in
+    the wrong order, offers to swap them. A non-empty ``all_users`` lets other users of this machine connect too.
     """
     if not await ui.prompts.reach((node_of(ui.cluster.snapshot, Key(Kind(kind), id)),)):
         ui.hint("cancelled")

@@ -1,4 +1,4 @@
-"""Asks the user for confirmation before copying or editing a file overwrites a file in a container."""
+"""Asks the user for confirmation before a file in a container is overwritten by a copy or an edit."""
 
 from __future__ import annotations
 

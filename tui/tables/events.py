@@ -112,9 +112,10 @@ class _EventRows:
             self._last_gap = max(self._last_gap or 0.0, *times)
 
     def footer(self, ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-        """Renders the notes below the events table, which say from which nodes and before what time events are missing.
+        """Renders the notes about missing events that appear below the events table.
 
-        The table has rows about missing events too, but those may be filtered out or scrolled out of view.
+        The notes say which nodes are not connected, and up to what time the events are incomplete. The table has rows
+        about missing events too, but those rows may be filtered out or scrolled out of view.
         """
         rows = list(unconnected_summary(ctx, location, "events", cells))
         if self._last_gap is not None:
@@ -173,8 +174,8 @@ class _EventRows:
 _SOURCES = {
     EventSource.ENGINE: "engine",
     EventSource.DERIVED: "dnet-tui, by polling: engines send no event for it",
-    EventSource.GAP: "dnet-tui, warning that earlier events may be missing",
-    EventSource.STREAM: "dnet-tui, about its connection to Docker events",
+    EventSource.GAP: "dnet-tui (a warning that earlier events may be missing)",
+    EventSource.STREAM: "dnet-tui (status of the Docker event stream)",
 }
 
 
@@ -219,7 +220,8 @@ def _column(
 ) -> Column[EventRow]:
     """Returns a text column of the events table.
 
-    In rows that report missing events or a change in the event stream's connection, the column shows dashes instead.
+    Some rows are notices from dnet-tui, such as a warning that events are missing. In those rows, the column shows
+    dashes.
     """
 
     def cell(row: EventRow, ctx: RenderContext) -> Line:

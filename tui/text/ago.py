@@ -10,9 +10,9 @@ _MINUTE, _HOUR, _DAY, _YEAR = 60, 3600, 86_400, 365 * 86_400
 
 
 def age(since: float | None, now: float) -> str:
-    """Formats the time elapsed since ``since``, such as ``12s``, ``6m`` or ``41d``; empty if ``since`` is ``None``.
+    """Formats the age of a timestamp, such as ``12s``, ``6m`` or ``41d``.
 
-    A time in the future gives ``0s``.
+    Returns ``""`` if the timestamp is ``None``, and ``0s`` if it is in the future.
     """
     return "" if since is None else span(now - since)
 
@@ -135,7 +135,7 @@ def cpu(billionths: int) -> str:
 
 
 def ordinal(number: int) -> str:
-    """Formats ``1st``, ``2nd``, ``11th``, ``21st``."""
+    """Formats a number as an English ordinal, such as ``1st``, ``2nd`` or ``11th``."""
     if 10 <= number % 100 <= 20:
         return f"{number}th"
     return f"{number}" + {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")

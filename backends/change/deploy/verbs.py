@@ -1,4 +1,7 @@
-"""Defines dnet-tui's commands for a whole stack: how each is validated, described, sent and undone."""
+"""Defines dnet-tui's commands that act on a whole stack.
+
+Each definition says how the command is validated, described, sent and undone.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +61,7 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
         summary = replace(summary, services=tuple(rows))
     jobs = sorted(each.name for each in snapshot.services.values() if each.stack == request.name and each.is_job)
     if jobs and compiled.writes and isinstance(request, StackStop | StackStart | StackRestart):
-        return replace(summary, facts=(("jobs", f"{listing(jobs)}: neither stopped nor run again"), *summary.facts))
+        return replace(summary, facts=(("jobs", f"{listing(jobs)}: will not be stopped or rerun"), *summary.facts))
     return summary
 
 
@@ -73,7 +76,7 @@ def _undo(request: SingleTargetRequest, compiled: Compiled, snapshot: Snapshot) 
     if compiled.stack is not None and compiled.stack.undo:
         return Undo(StackRollback(name=request.name, revision=str(compiled.stack.undo)))
     if any(service.stack == request.name for service in snapshot.services.values()):
-        return Undo(note="none: no earlier revision has worked")
+        return Undo(note="none: no earlier revision is known to work")
     return Undo(StackRemove(names=(request.name,)))
 
 

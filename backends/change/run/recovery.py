@@ -1,6 +1,6 @@
 """Finishes or undoes an interrupted multi-step change, such as a half-done ingress network replacement.
 
-It inspects the engine to see which steps took effect. Then it works out the docker commands that are still needed.
+This module first asks the engine which steps took effect. It then works out the docker commands that are still needed.
 """
 
 from __future__ import annotations
@@ -108,7 +108,10 @@ class Unfinished:
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
-        """Returns the commands that finish or undo this interrupted change, or a message saying why it cannot."""
+        """Returns a request that finishes this interrupted change, or that reverts it if ``undo`` is true.
+
+        If no such request can be built, returns a message that explains why.
+        """
         commands, impossible = self.commands(undo=undo)
         if impossible and not undo:
             return (
@@ -199,7 +202,10 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Checks whether an interrupted API call took effect, and returns ``step`` with its state updated."""
+    """Asks the engine whether one API call of an interrupted change took effect.
+
+    ``step`` is the saved record of that call. Returns the record with its state updated.
+    """
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
     unidentified = (step.action, step.state) == ("create", StepState.DONE) and not (step.id or step.identity)
@@ -259,7 +265,7 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
     for write in prepared.compiled.writes:
         if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:
             return (
-                f"it would {removal.what}, which is not part of the interrupted change; if you want that, "
+                f"continuing would {removal.what}, which is not part of the interrupted change. To do that anyway, "
                 "discard the interrupted change and run the original command again"
             )
         if isinstance(prepared.plan.request, StackDeploy) and (new := step_of(write, prepared)).planned:
@@ -282,9 +288,9 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
 
 
 def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
-    """Returns the names of objects that someone else has changed since a command was interrupted.
+    """Returns the names of the objects that someone else has changed since a command was interrupted.
 
-    Finishing or undoing that command could overwrite their changes.
+    Finishing or undoing the command could overwrite that person's work.
     """
     names = []
     to_create = {step.target for step in record.steps if step.action == "create" and step.state is not StepState.DONE}
@@ -322,10 +328,12 @@ def _in_folder(env: CommandEnvironment, folder: str) -> CommandEnvironment:
 
 
 async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan | tuple[FlagError, ...]:
-    """Plans the docker commands that finish or undo an interrupted operation. Changes nothing.
+    """Plans the docker commands that finish or undo an interrupted change. Sends none of them.
 
-    A command that depends on earlier ones may be impossible to plan yet. It is still shown to the user, and is planned
-    again just before it runs.
+    Returns the plan, or the errors that prevent it.
+
+    Some commands cannot be planned until earlier commands have run. Such a command is listed in the plan anyway, and is
+    planned just before it runs.
     """
     commands, _ = recovery.unfinished.commands(undo=recovery.undo)
     planned = [await _plan(changer, recovery, *pair) for pair in zip(commands, recovery.parts, strict=True)]
@@ -361,8 +369,7 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
 class RecoveryPlan(AtomicBatch):
     """The plan to finish or undo a multi-step change that was interrupted.
 
-    When finishing, it stops at the first step that fails. When undoing, it continues after a failure, to restore as
-    much as possible.
+    Finishing stops at the first step that fails. Undoing continues after a failure, to restore as much as possible.
     """
 
     planned: tuple[tuple[RecoveryCommand, Part | str], ...]

@@ -80,8 +80,8 @@ _DEFAULTS: Mapping[Path, Spec] = {
 def normalized(spec: Spec, api_version: str = "") -> Spec:
     """Returns a service spec as the engine would store it, so that two specs can be compared.
 
-    Empty objects and list order are kept, because changing either makes Swarm replace the tasks. Network names are not
-    converted to IDs.
+    Empty JSON objects are not removed, and lists are not sorted. Swarm treats such differences as real changes, and
+    replaces the tasks. Network names are not converted to IDs.
     """
     result: Spec = _normalized((), {**spec, "Mode": spec.get("Mode") or {"Replicated": {}}}, api_version)
     return result

@@ -100,10 +100,10 @@ class ComposeFile:
 
 
 def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
-    """Yields the lines of a YAML file with multi-line secret values, such as ``PASSWORD: |``, redacted.
+    """Yields the lines of a Compose file, and redacts the sensitive values that span several lines.
 
-    Line-by-line redaction would miss these values, because the key is on an earlier line. The ``content`` of a secret
-    is redacted too.
+    An example is the block below ``PASSWORD: |``. Redacting one line at a time would miss that block, because its key
+    is on an earlier line. Each ``content`` value in the top-level ``secrets`` section is redacted too.
     """
     block_indent: int | None = None
     in_secrets = False
@@ -210,9 +210,10 @@ def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
 
 
 def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -> FlagError | None:
-    """Rewrites the docker CLI's error about a stray ``$`` in a secret value, so as not to reveal the secret.
+    """Rewrites the docker CLI's error about a stray ``$`` in a sensitive value, such as a password.
 
-    Returns ``None`` if ``message`` is about anything else.
+    The CLI's ``message`` quotes the value, but the returned error does not. Returns ``None`` for any other kind of
+    error.
     """
     quoted = _BAD_DOLLAR.search(message)
     if quoted is None or root is None or _REQUIRED.search(message):
@@ -322,9 +323,9 @@ def _hint(named: Mapping[str, str], text: str) -> str:
 
 
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:
-    """Returns the place in a Compose file that a docker CLI error is about, or ``None``.
+    """Returns the YAML node of a Compose file that a docker CLI error is about, or ``None`` if it is not found.
 
-    ``named`` holds details parsed from the error message, such as ``{"service": "web"}``.
+    The mapping ``named`` holds the details parsed from the error message, such as ``{"service": "web"}``.
     """
     field = named.get("field") or named.get("field2")
     if field:
@@ -345,8 +346,10 @@ def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.
 
 
 def _declaration(section: yaml.Node | None, name: str) -> yaml.Node | None:
-    """Finds the key in a Compose file's top-level ``networks``, ``secrets`` or ``configs`` that declares the swarm
-    object ``name``. For example, the network ``shop_backend`` is declared by the key ``backend``.
+    """Finds the Compose file key that declares the network, secret or config called ``name`` in the swarm.
+
+    For example, the key ``backend`` declares the network ``shop_backend``. ``section`` is the file's top-level
+    ``networks``, ``secrets`` or ``configs`` section.
     """
     pairs = members(section).values()
     keys = [key for key, value in pairs if name in (key.value, *(each.value for each in scalars(value)))]
@@ -395,7 +398,7 @@ def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterato
                 yield f"Line {number + 1}: {name} is not set, and becomes empty."
             else:
                 has_warned = True
-                problem = f"a $ in {key} starts a variable that is not set, and becomes empty"
+                problem = f"a $ in {key} starts an unset variable, so part of the value is dropped"
                 yield f"Line {number + 1}: {problem}; {_ESCAPE_DOLLAR}."
     for service, name, entry in empty_variables(root):
         if environ.get(name):
@@ -404,7 +407,10 @@ def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterato
 
 
 def empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.Node]]:
-    """Yields (service, name, YAML node) for each ``environment`` entry without a value, in mapping or list syntax."""
+    """Finds the entries without a value in the ``environment`` sections of a Compose file.
+
+    Yields (service name, variable name, YAML node) for each entry.
+    """
     for name, service in members(member(root, "services")).values():
         environment = member(service, "environment")
         for key, value in members(environment).values():
@@ -423,8 +429,9 @@ def filled_size(text: str, environ: Mapping[str, str]) -> int:
 
 
 def referenced_files(file: ComposeFile) -> Iterator[yaml.ScalarNode]:
-    """Yields the YAML nodes that name other files for the docker CLI to read: ``env_file``, and ``file`` of secrets and
-    configs.
+    """Yields the file paths in a Compose file that the docker CLI will read, as YAML nodes.
+
+    These are each service's ``env_file`` values, and the ``file`` value of each secret and config.
     """
     root = file.root
     for section, key in (("services", "env_file"), ("secrets", "file"), ("configs", "file")):

@@ -86,8 +86,10 @@ class Revision:
 
     @property
     def is_usable(self) -> bool:
-        """Whether a rollback may choose this revision automatically: it is readable, and neither failed nor possibly
-        broken.
+        """Whether a rollback may choose this saved state of a stack automatically.
+
+        The state must be readable, and its deploy must not have failed. It also must not be flagged as possibly broken
+        (``RevisionData.suspect``).
         """
         return not self.problem and self.status != RevisionStatus.FAILED and not self.data.suspect
 
@@ -119,10 +121,10 @@ class StackState:
 
     @property
     def specs(self) -> dict[str, Spec]:
-        """The stack's current service specs by name, in the form in which they are saved for rollbacks.
+        """The stack's current service specs, keyed by service name.
 
-        Network IDs are replaced with names. A service that ``dnet-tui stop`` has stopped appears as it was before the
-        stop.
+        The specs are in the form that dnet-tui saves for rollbacks. Network IDs are replaced with names. A service that
+        ``dnet-tui stop`` has stopped appears as it was before the stop.
         """
         names = self.network_names
         return {name: with_targets(started(item["Spec"]), names) for name, item in sorted(self.services.items())}
@@ -136,8 +138,10 @@ class StackState:
         return None if self.newest is None or self.newest.problem else differences(self.data.services, self.specs)
 
     def manual_changes(self, name: str, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Finds the settings of service ``name`` that were changed manually since the last deploy, and that deploying
-        the spec ``after`` would overwrite. Returns their paths in the spec.
+        """Finds the manual changes to a service that a new deploy would overwrite.
+
+        A manual change is one made since the stack's last deploy. ``name`` is the service's name. ``after`` is the spec
+        about to be deployed. Returns the path of each affected setting in the spec.
         """
         if name not in self.data.services or name not in self.services:
             return frozenset()
@@ -161,9 +165,10 @@ class StackState:
     def default_target(self) -> Revision | None:
         """Returns the revision that ``dnet-tui rollback STACK`` restores if no revision number is given.
 
-        Only revisions with ``is_usable`` set are considered. After a failed deploy, the newest of them is chosen.
-        Otherwise, the newest that differs from the running services is chosen. So if someone has changed a service
-        manually, a rollback first returns to the last deploy.
+        Normally this is the newest usable revision that differs from the running services (see ``Revision.is_usable``).
+        After a manual change to a service, even the last deploy differs, so the rollback restores that deploy.
+
+        If the last deploy failed, the newest usable revision is chosen without comparing it.
         """
         usable, specs = [revision for revision in reversed(self.revisions) if revision.is_usable], self.specs
         if self.newest is not None and self.newest.status == RevisionStatus.FAILED:
@@ -172,8 +177,9 @@ class StackState:
 
 
 def with_targets(spec: Spec, targets: Mapping[str, str]) -> Spec:
-    """Returns a service spec in which each attached network's ``Target`` is replaced using the mapping ``targets``.
-    This converts network IDs to names, or names to IDs.
+    """Returns a service spec with its network IDs converted to names, or its network names converted to IDs.
+
+    ``targets`` maps each network's old ``Target`` value to the new value.
     """
     task = as_object(spec.get("TaskTemplate"))
     attached = [{**each, "Target": targets.get(each["Target"], each["Target"])} for each in task.get("Networks") or ()]
@@ -219,8 +225,9 @@ def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[
 
 
 def object_name(stack: str, suffix: str) -> str:
-    """Returns the name of a swarm config in which dnet-tui stores a stack's lock or revision, such as
-    ``dnet-tui.shop.lock``.
+    """Returns the name for a swarm config in which dnet-tui stores data about a stack.
+
+    For example, ``dnet-tui.shop.revision-3`` holds a saved state of the stack ``shop``.
 
     Docker limits config names to 64 characters from a restricted set. A stack name that does not fit is shortened, and
     a hash is appended.

@@ -103,9 +103,10 @@ def _reported_after(draft: SnapshotDraft, key: Key, at: float) -> bool:
 
 
 def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
-    """Returns whether ``listing`` would include the object ``known`` if that object still existed.
+    """Returns whether an object's absence from the list response ``listing`` proves that the object was removed.
 
-    For example, one node's container list never includes a different node's containers.
+    The parameter ``known`` is the stored object. For example, a container's absence from another node's container list
+    proves nothing.
     """
     if known is None:
         return False
@@ -117,7 +118,7 @@ def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | Non
 
 
 def is_leftover(draft: SnapshotDraft, network: Network) -> bool:
-    """Returns whether ``network`` was deleted from the swarm, although a node still lists it.
+    """Returns whether a network in a node's list is a stale copy of a network that was deleted from the swarm.
 
     Call this only for a network that is missing from ``draft``, the snapshot being built.
     """
@@ -180,8 +181,8 @@ def _container(draft: SnapshotDraft, old: Container, new: Container, listing: Li
 def _same_start(old: float | None, new: float | None, at: float) -> bool:
     """Returns whether two estimates of a container's start time could be the same moment.
 
-    The estimates come from status texts such as "Up 3 days". These get coarser with age, so the tolerance grows with
-    the container's age at time ``at``.
+    The estimates come from status texts such as "Up 3 days". These texts get less precise as the container gets older,
+    so the tolerance grows with its age. The parameter ``at`` is the current time.
     """
     if old is None or new is None:
         return old is new
@@ -325,8 +326,9 @@ def _text(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
 
 
 def _describe_node(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
-    """Returns where a task runs, as display text: ``on NODE``, or ``moved from OLD to NODE`` if the task that it
-    replaced ran on another node.
+    """Returns display text that says where a task runs, normally ``on NODE``.
+
+    If the previous task in the same slot ran on another node, the text is ``moved from OLD to NODE``.
     """
     earlier = [t for t in slot if t.id != task.id and (t.created or 0.0) < (task.created or 0.0)]
     before = max(earlier, key=lambda t: t.created or 0.0, default=None) if task.slot else None

@@ -1,7 +1,7 @@
 """Key bindings for *modes*: temporary states of a page, such as a form with its dropdown list open.
 
-A mode's bindings override the global ones. They are declared in this package's ``*_keys`` modules. A page lists its
-active modes in ``Page.modes``, most specific first.
+A mode's bindings override the global bindings. Each mode's bindings are declared in one of this package's ``*_keys``
+modules. A page lists its active modes in ``Page.modes``, most specific first.
 """
 
 from __future__ import annotations
@@ -79,9 +79,10 @@ def is_typed(key: str) -> bool:
 
 
 def mode_action(mode: str, name: str, title: str, help: str, *keys: str, **fields: Any) -> ActionSpec:
-    """Builds an action whose keys work only in ``mode``, such as ``form.list`` (a form's dropdown is open).
+    """Builds an action whose keys work only while a page is in one particular state, ``mode``.
 
-    ``fields`` are those of ``ActionSpec``.
+    For example, the mode ``form.list`` is active while a form's dropdown list is open. Extra keyword arguments are
+    passed on to ``ActionSpec``.
     """
     id = f"{mode.partition('.')[0]}.{name}"
     return page_action(id, title, help, *keys, call=id, views=frozenset({MODES[mode].view}), mode=mode, **fields)
@@ -107,9 +108,10 @@ class ModeKeys:
         return next((action for mode in modes if (action := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """Returns the actions whose shortcuts work in the given page states, such as ``["form.list", "form"]``.
+        """Returns the actions whose keys work while the given ``modes`` are active.
 
-        If two states bind the same key, the one listed first wins.
+        A mode is a state of a page with its own key bindings, such as ``form.list``. If two modes bind the same key,
+        the mode listed first wins.
         """
         return tuple(
             action
@@ -130,13 +132,17 @@ class ModeKeys:
         return [(" ".join(keys), label) for label, keys in by_label.items()]
 
     def shown(self, action_id: str) -> str:
-        """Returns an action's first key in display form; empty if it has none."""
+        """Returns the first key bound to an action, formatted for display. Returns ``""`` if the action has no key."""
         action = self._by_id.get(action_id)
         return display(action.keys[0]) if action is not None and action.keys else ""
 
 
 def modes_overlap(first: str, second: str) -> bool:
-    """Returns whether binding the same key in both UI modes, such as a mode and its parent, is a conflict."""
+    """Returns whether two sets of key bindings (modes) would conflict if both bound the same key.
+
+    A mode conflicts with itself. It also conflicts with its parent, as ``reach.form`` does with ``reach``. The
+    exception is a mode with ``overlay`` set, which is meant to shadow its parent's keys.
+    """
     if first == second:
         return True
     inner = max(first, second, key=len)

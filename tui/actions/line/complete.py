@@ -255,7 +255,10 @@ def _describe_verb(verb: str, line_ctx: LineContext) -> str:
 
 
 def _names(prefix: str, kinds: Iterable[Kind], line_ctx: LineContext) -> list[tuple[str, str]]:
-    """Returns (name, kind) of matching objects: prefix matches first, then substring matches."""
+    """Returns (name, kind) for the objects whose name contains the typed text ``prefix``, ignoring case.
+
+    Names that start with the text come first.
+    """
     needle = prefix.strip("\"'").lower()
     starts: list[tuple[str, str]] = []
     inner: list[tuple[str, str]] = []

@@ -13,7 +13,7 @@ from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 
 #: Display labels for the steps whose label differs from their name.
-_STEP_LABELS = {"token": "token read", "join": "join sent"}
+_STEP_LABELS = {"token": "get token", "join": "send join"}
 
 
 def rule(title: str, note: str, cells: int) -> Line:

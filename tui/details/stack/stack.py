@@ -133,7 +133,7 @@ def _resources(sheet: Sheet, stack: Stack) -> None:
             if mount.type == "volume" and mount.source:
                 volumes.setdefault(mount.source, []).append(service)
     for name, users in sorted(volumes.items()):
-        add("volume", name, users, muted("one per node"))
+        add("volume", name, users, muted("separate per node"))
     if rows:
         sheet.grid(("Resources", "name", "used by", "note"), rows, cuts=" m")
 
@@ -141,8 +141,8 @@ def _resources(sheet: Sheet, stack: Stack) -> None:
 def _changed_images(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
     """Adds a section that lists the services whose image has changed since the stack was deployed.
 
-    This is for stacks that have no saved record of their last deploy. Only the image can then be compared, because
-    ``docker stack deploy`` stores it in a service label.
+    This is for stacks whose last deploy was not saved by dnet-tui. For these, the image is the only setting whose
+    deployed value is still known: ``docker stack deploy`` stores it in a service label.
     """
     rows = [
         line(_short(service.name, stack), ("   image ", "muted"), image_change(deployed, service.image))

@@ -170,7 +170,7 @@ def _leave(ui: ChangeDialogUi, node: Node) -> None:
 async def _remove_when_down(ui: ChangeDialogUi, node: Node, has: str) -> None:
     """Waits until the managers report ``node`` as down, then starts removing it from the swarm.
 
-    ``has`` is the phrase to use in messages: ``"has left"`` or ``"may have left"``.
+    The parameter ``has`` is the phrase that follows the node's name in messages: ``"has left"`` or ``"may have left"``.
     """
     ui.hint(f"{node.name} {has}; waiting for the managers to report it down")
     cluster = ui.cluster

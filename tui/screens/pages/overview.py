@@ -159,7 +159,7 @@ class OverviewPage(ListPage):
     def _show_recap(self, ctx: RenderContext, height: int) -> None:
         """Draws the pane that lists past incidents, such as crashes.
 
-        If they have not been loaded yet, starts loading them as soon as the engine has responded.
+        If the incidents have not been loaded yet, starts loading them once the engine has responded.
         """
         session = self.ui.session
         if self._recap is not None:
