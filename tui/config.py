@@ -141,9 +141,10 @@ class Settings:
     """
 
     def effective_readonly(self, requested: bool) -> bool | str:
-        """Returns whether read-only mode is on. ``requested`` is the ``--readonly`` flag.
+        """Returns whether read-only mode is on. ``requested`` is the value of the ``--readonly`` flag.
 
-        A config error, such as a misspelled ``readonly``, can force it on. The result is then the error message.
+        A config error, such as a misspelled ``readonly``, can force read-only mode. In that case the error message is
+        returned instead of ``True``.
         """
         return self.readonly_reason or requested or self.readonly
 
@@ -261,7 +262,10 @@ def _format_position(path: Path, line: int) -> str:
 
 
 def _line_of(text: str, at: _SettingPath) -> int:
-    """Returns the line on which a setting starts, or 0 if unknown; the TOML parser does not report it."""
+    """Returns the number of the line on which a setting starts in a TOML file, or 0 if unknown.
+
+    The line must be searched for, because ``tomllib`` does not report positions.
+    """
     lines, start = text.split("\n"), 0
     for number, row in enumerate(lines, 1):
         start = number if at[-1] in row else start
@@ -643,7 +647,8 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
     }
     if table.get("via_swarm", "never") != "never":  # a variable may only forbid the relay service, not allow it
         del table["via_swarm"]
-        problems.append(SettingsProblem("DNET_TUI_VIA_SWARM", 'Only "never" is accepted; see --via-swarm.', True))
+        message = 'Only "never" is accepted; to enable the relay service, use --via-swarm.'
+        problems.append(SettingsProblem("DNET_TUI_VIA_SWARM", message, True))
     reader = _SettingsReader()
     overrides = reader.config(table)
     invalid = {fault.at[0] for fault in reader.faults}

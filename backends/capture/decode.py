@@ -46,7 +46,7 @@ class PacketHeaders(NamedTuple):
     def span(self) -> int:
         """The number of TCP sequence numbers that the packet uses: one per data byte, and one per SYN or FIN.
 
-        Sender and receiver see the same total, even if packets are split or merged on the way.
+        Packets may be split or merged on the way. The sum of their spans is still the same at sender and receiver.
         """
         return self.length + bool(self.flags & _SYN) + bool(self.flags & _FIN) if self.protocol == "tcp" else 0
 
@@ -136,7 +136,10 @@ def _describe_dns(data: bytes) -> tuple[str, str]:
 
 
 def _addresses(data: bytes, at: int, count: int) -> list[str]:
-    """Returns the IP addresses in a DNS response. ``data`` may be cut short by the packet capture."""
+    """Returns the IP addresses in the ``count`` DNS answer records that start at offset ``at``.
+
+    ``data`` is the DNS response. The packet capture may have truncated it.
+    """
     addresses = []
     for _ in range(count):
         if len(data) <= at:

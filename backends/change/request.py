@@ -36,7 +36,10 @@ OWN_PROGRAM = "dnet-tui"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """A parsed docker command with its arguments and flags. Equal requests send the same API calls."""
+    """A parsed docker command with its arguments and flags.
+
+    Two instances that compare equal result in the same API calls.
+    """
 
     syntax: ClassVar[str] = ""
     """The full command name, then the arguments as in the CLI's usage line: ``service rm SERVICE [SERVICE...]``."""
@@ -171,7 +174,10 @@ def redacted_line(request: Request) -> str:
 
 
 def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
-    """Returns the docker command as an argument list. If ``secrets`` is false, secret values become ``***``."""
+    """Returns the docker command as an argument list.
+
+    With ``secrets=False``, values such as passwords are replaced by ``***``.
+    """
     host_option = ("-H", f"{SSH_PREFIX}{request.node}") if request.node else ()
     words = [*(("docker", *host_option) if request.is_docker else ()), *request.short_name().split()]
     entrypoint = request.options.text("entrypoint")

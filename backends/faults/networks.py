@@ -58,7 +58,8 @@ def to_free_subnet(
 ) -> NetworkFault:
     """Adds a fix to the problem report ``fault``: recreate ``network`` on an unused subnet.
 
-    The new subnet does not contain the address ``avoid``, and its prefix length is at most ``longest``.
+    ``avoid`` is an IP address that the new subnet must not contain. ``longest`` is the maximum prefix length of the new
+    subnet.
     """
     ranges = [(base, min(length, longest)) for base, length in pools(view.snapshot, network.is_swarm)]
     free = free_subnets(used_subnets(view.snapshot, _routes(view)), ranges)

@@ -1,7 +1,7 @@
 """Determines why a test packet was dropped.
 
-Only the routes, firewall rules and interfaces that could have affected the packet, given where it was captured, are
-considered as causes.
+Packet captures show how far the packet got. This module checks the routes, firewall rules and interfaces on that part
+of the path.
 """
 
 from __future__ import annotations
@@ -110,7 +110,10 @@ def explain(followed: FollowedPacket) -> PacketFate:
 
 
 def large_segments(followed: FollowedPacket, size: int) -> NetworkFault | None:
-    """Finds a firewall rule that allows a connection's small packets, but would block packets of ``size`` bytes."""
+    """Finds a firewall rule that blocks packets by their length, on the path of a test packet or its reply.
+
+    A rule is reported if it blocks packets of ``size`` bytes although the small test packet is not blocked.
+    """
     for transit in (*followed.request.transits, *(followed.reply.transits if followed.reply is not None else ())):
         small = replace(transit, before=None)
         large = replace(small, packet=replace(transit.packet, size=size))
@@ -123,7 +126,8 @@ def large_segments(followed: FollowedPacket, size: int) -> NetworkFault | None:
 def after_handshake(followed: FollowedPacket) -> NetworkFault | None:
     """Finds the firewall rule that drops a client's packets after the TCP handshake has succeeded.
 
-    Returns ``None`` unless exactly one such rule on the path has a packet counter that increased during the test.
+    A rule is a candidate if it blocks established connections and its packet counter increased during the test. Returns
+    ``None`` if there are no candidates, or several.
     """
     suspects = []
     for transit in followed.request.transits:
@@ -170,9 +174,9 @@ def _is_overloaded(followed: FollowedPacket) -> bool:
 
 
 def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[NetworkFault | None]:
-    """Yields the causes that explain the loss of a test packet, most convincing first.
+    """Yields the possible causes of a test packet's loss, most convincing first.
 
-    A check that finds nothing yields ``None``, so the caller takes the first other value.
+    A check that finds nothing yields ``None``. The caller uses the first value that is not ``None``.
     """
     journey, request, reply = followed.journey, followed.request, followed.reply
     # What drops a misdirected packet is not the cause, so NAT and routes come before everything else.
@@ -234,7 +238,11 @@ def _firewall(transit: Transit, decision: Decision) -> NetworkFault:
 
 
 def _own_links(followed: FollowedPacket, transit: Transit) -> tuple[list[PathLink], list[PathLink]]:
-    """Returns two lists: the interfaces on which a packet entered a namespace, and the one on which it should leave."""
+    """Returns (incoming interfaces, outgoing interfaces) for a packet's pass through one network namespace.
+
+    A packet that arrives through a bridge has two incoming interfaces: the bridge port and the bridge. The outgoing
+    list holds the interface that the route selects, if any.
+    """
     out = transit.routing.route.interface if transit.routing is not None and not transit.is_local else ""
     link = partial(followed.journey.link, transit.namespace)
     incoming = (transit.packet.in_port, transit.packet.in_interface)
@@ -242,19 +250,22 @@ def _own_links(followed: FollowedPacket, transit: Transit) -> tuple[list[PathLin
 
 
 def _at_last_sighting(tail: Sequence[PathStep], segment: list[PathLink]) -> tuple[list[PathLink], list[PathLink]]:
-    """Returns the interfaces at which a packet may have been dropped on its way to the next hop, as two lists.
+    """Returns the interfaces at which a packet may have been dropped on its way to the next hop.
 
-    The first holds the interface that the packet was last captured entering. The second holds the next interfaces on
-    its path, ``segment``, which it never reached. ``tail`` lists where it was captured on that path.
+    ``segment`` lists the interfaces on the way to the next hop. ``tail`` lists the captures of the packet on that way.
+
+    The result is two lists. If the last capture shows the packet entering an interface, the first list holds that
+    interface. The second list holds the next one or two interfaces on which the packet was not captured.
     """
     entered = [one.link for one in tail[-1:] if not one.seen.outgoing]
     return entered, [one for one in segment if all(one != step.link for step in tail)][: 2 if tail else 1]
 
 
 def _ends(followed: FollowedPacket, transit: Transit) -> tuple[PathLink, PathLink | None] | None:
-    """Returns the interface through which a packet leaves a namespace, and the next hop's interface.
+    """Returns (outgoing interface, next hop's interface) for a packet that leaves a network namespace.
 
-    The second is ``None`` if no capture ran at the next hop. Returns ``None`` if the packet has no outgoing interface.
+    The next hop's interface is ``None`` if it is unknown. The whole result is ``None`` if the packet has no outgoing
+    interface.
     """
     route = transit.routing.route if transit.routing is not None else None
     if transit.departure is not None:
@@ -311,7 +322,10 @@ def _on_segment(followed: FollowedPacket, transit: Transit, tail: Sequence[PathS
 
 
 def _final_address(followed: FollowedPacket) -> str:
-    """Returns a test packet's destination address after all NAT, including NAT in the last bridge that it entered."""
+    """Returns a test packet's destination address after all NAT.
+
+    If the packet was last captured entering a bridge, any NAT rule for traffic on that bridge is applied too.
+    """
     for port, packet in _bridge_passes(followed, followed.request.tail[-1:], []):
         if (decision := _decide(followed, port.namespace, packet)) is not None and decision.rewritten is not None:
             return decision.rewritten[0]
@@ -328,9 +342,10 @@ def _decide(
 def _bridge_passes(
     followed: FollowedPacket, tail: Sequence[PathStep], segment: list[PathLink]
 ) -> Iterator[tuple[PathStep, FirewallPacket]]:
-    """Finds the bridges that a packet entered, but did not leave through the expected port.
+    """Finds the bridges that a packet entered, but did not leave through the port that leads to its next hop.
 
-    For each, yields the capture on the incoming port, and the packet as that bridge's firewall rules see it.
+    For each such bridge, yields a pair. The first item is the capture of the packet entering the bridge. The second is
+    the packet as the bridge's firewall rules see it.
     """
     for step in tail:
         ports = [one for one in segment if one.namespace == step.namespace and one.details.master and one != step.link]
@@ -369,7 +384,7 @@ def _arp_filters(
 def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) -> NetworkFault | None:
     """Returns a routing problem if a packet's next hop does not answer ARP, and a wrong route is the likely reason.
 
-    Returns ``None`` if the destination is expected on that link, since it may simply be down.
+    Returns ``None`` if the destination is on a directly connected subnet. The destination host may then simply be down.
     """
     choice, journey = routes.choice_of(transit), followed.journey
     if choice is None or choice.route is None or not sender.details.up:
@@ -394,9 +409,9 @@ def _lookup(transit: Transit) -> str:
 
 
 def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | None]:
-    """Yields likely but unproven causes of a test packet's loss, such as an XDP program where it was last captured.
+    """Yields likely but unproven causes of a test packet's loss.
 
-    A check that finds nothing yields ``None``.
+    An example is an XDP program on the next interface of the packet's path. A check that finds nothing yields ``None``.
     """
     journey, last = followed.journey, (leg.tunnel or leg.transits)[-1]
     ends = _ends(followed, last)
@@ -409,7 +424,7 @@ def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | Non
             marked = routes.choose(last.routing, last.packet, last.destination, marked=True)
             may_be_marked = decision is None or decision.mark != 0
             if may_be_marked and marked.rule is not None and marked.rule.mark and marked.rejects:
-                yield routes.blame_choice(last, marked, "probable: only packets with that firewall mark are affected")
+                yield routes.blame_choice(last, marked, "probable cause: the rule affects only packets with its fwmark")
         if decision is not None and decision.outcome is FirewallOutcome.BLOCKS:  # but its counter did not increase
             decision = replace(decision, outcome=FirewallOutcome.MAY_BLOCK)
         if (
@@ -432,7 +447,10 @@ def _probable(followed: FollowedPacket, leg: Leg) -> Iterator[NetworkFault | Non
 
 
 def _expected_node(followed: FollowedPacket, transit: Transit) -> str:
-    """Returns the name of the remote node that hosts a packet's destination address; empty if no capture ran there."""
+    """Returns the name of the node that has a packet's destination address.
+
+    Returns an empty string if that node is unknown, or if the packet is already on that node.
+    """
     journey = followed.journey
     owner = journey.owner(transit.destination, transit.departure.link) if transit.departure is not None else None
     return owner.namespace.node if owner is not None and owner.namespace.node_id != transit.namespace.node_id else ""
@@ -474,8 +492,10 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
             return NetworkFault(
                 FaultCause.FIREWALL, message, evidence=(f"it sends the ICMP error {followed.journey.result}",)
             )
-        report = f"{refusal.seen.source} reports that {to} cannot be reached: {followed.journey.result}"
-        message = f"The {what} leave {node}, but {report}."
+        message = (
+            f"The {what} leave {node}, but {refusal.seen.source} reports that {to} cannot be reached: "
+            f"{followed.journey.result}."
+        )
         return NetworkFault(FaultCause.NO_ROUTE, message, evidence=(where, route))
     if other:
         cause = FaultCause.VXLAN_BLOCKED if last.is_tunnel else FaultCause.PACKET_DROPPED
@@ -506,7 +526,11 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
 
 
 def _unread(followed: FollowedPacket) -> str:
-    """Returns a message if the firewall where a test packet's path ends may have dropped it; else an empty string."""
+    """Returns a message that a firewall cannot be ruled out as the cause of a test packet's loss.
+
+    This concerns the firewall of the last network namespace that the packet or its reply reached. Returns an empty
+    string if that firewall is known to accept the packet.
+    """
     for leg in filter(None, (followed.request, followed.reply)):
         last = (leg.tunnel or leg.transits)[-1]
         if last.departure is None and not (leg is followed.reply and not leg.steps):

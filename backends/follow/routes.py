@@ -31,7 +31,10 @@ def fault_in(namespace: PathNamespace, cause: FaultCause, message: str, fix: str
 
 @dataclass(frozen=True, slots=True)
 class RouteChoice:
-    """The policy rule (``ip rule``) and the route selected for packets to ``address``; ``None`` where none matches."""
+    """The policy rule (``ip rule``) and the route that the kernel selects for packets to ``address``.
+
+    ``rule`` is ``None`` if no rule matches, and ``route`` is ``None`` if no route matches.
+    """
 
     address: str
     rule: PolicyRule | None = None
@@ -47,8 +50,9 @@ class RouteChoice:
 
     @property
     def is_special(self) -> bool:
-        """True for a custom route or policy rule: anything but the main default route and the kernel's automatic
-        routes.
+        """True if a custom route or policy rule was selected.
+
+        The main table's default route is not custom, and neither are the routes that the kernel adds automatically.
         """
         route = self.route
         if self.by_policy or route is None:
@@ -60,11 +64,15 @@ class RouteChoice:
         if self.rule is None or not self.by_policy:
             return f"the {route}"
         rule = f"policy rule {self.rule.priority} '{_rule_text(self.rule)}'"
-        return f"{rule} with the {route}" if route else rule
+        return f"{rule} (which selects the {route})" if route else rule
 
     @property
     def removal(self) -> str:
-        """The ``ip`` command that deletes this route or policy rule. A broad policy rule is overridden instead."""
+        """The ``ip`` command that stops this route or policy rule from applying to ``address``.
+
+        Usually the command deletes the route or rule. But a rule that selects a table for any destination may be needed
+        by other traffic. The command then adds a rule with higher priority, for ``address`` only.
+        """
         ip, rule = "ip -6" if ":" in self.address else "ip", self.rule
         if rule is not None and self.by_policy:
             if rule.kind or (rule.destination and not rule.inverted) or rule.priority < 2:
@@ -93,7 +101,11 @@ def _rule_text(rule: PolicyRule) -> str:
 
 
 def choose(state: RoutingState, packet: FirewallPacket, destination: str, *, marked: bool = False) -> RouteChoice:
-    """Simulates the kernel's route lookup for a packet. With ``marked``, all ``fwmark`` selectors count as matching."""
+    """Simulates the kernel's route lookup for a packet.
+
+    ``destination`` is the packet's destination address after NAT. With ``marked=True``, the packet is assumed to match
+    every ``fwmark`` selector.
+    """
     for rule in sorted(state.policy or _STANDARD_RULES, key=lambda one: one.priority):
         ports = ((rule.source_ports, packet.source_port), (rule.ports, packet.port))
         matches = (
@@ -120,10 +132,12 @@ def prefix_length(subnet: str) -> int:
 
 
 def choice_of(transit: Transit) -> RouteChoice | None:
-    """Returns the policy rule and route that were used for a packet in one namespace; ``None`` if routes were not read.
+    """Returns the policy rule and route that were used for a packet in one network namespace.
 
-    If the packet left through an interface that only an ``fwmark`` rule explains, the packet is assumed to have had
-    that mark.
+    Returns ``None`` if the namespace's routes were not read.
+
+    A capture does not show a packet's ``fwmark``. The packet is assumed to be marked if it left through the interface
+    that a marked packet would use, and an unmarked packet would not.
     """
     if transit.routing is None:
         return None
@@ -146,7 +160,10 @@ def blame_choice(transit: Transit, choice: RouteChoice, *evidence: str) -> Netwo
 
 
 def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
-    """Explains why a network namespace cannot route a packet, such as a missing route; ``None`` if nothing is found."""
+    """Explains why a network namespace cannot route a packet. For example, a route is missing or forwarding is off.
+
+    Returns ``None`` if no cause is found.
+    """
     state, choice, space = transit.routing, choice_of(transit), transit.namespace
     if state is None or choice is None:
         return None
@@ -181,7 +198,7 @@ def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
 def _loopback_source(journey: Journey, transit: Transit, choice: RouteChoice) -> NetworkFault | None:
     """Detects a connection to 127.0.0.1 that is redirected by NAT, but dropped because ``route_localnet`` is off.
 
-    Swarm's routing mesh redirects connections to published ports in this way.
+    This can affect a published port, because Swarm's routing mesh redirects connections to such ports by NAT.
     """
     space, dialled, route = transit.namespace, transit.packet.destination, choice.route
     if route is None or route.kind or transit.arrival is not None or not within(dialled, _LOOPBACK):
@@ -211,7 +228,11 @@ def _ignored_advertisements(journey: Journey, transit: Transit) -> str:
 
 
 def default_route(journey: Journey, transit: Transit) -> str:
-    """Returns the command that points a container's default route at its node's bridge; empty if there is none."""
+    """Returns an ``ip route`` command that repairs a container's default route.
+
+    The new gateway is the address of the host bridge that the container is attached to. Returns an empty string if
+    there is no such bridge address.
+    """
     namespace, address = transit.namespace, transit.destination
     for link in journey.links:
         bridge = journey.bridge(journey.peer(link)) if link.namespace == namespace and namespace.at else None

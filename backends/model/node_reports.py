@@ -57,9 +57,10 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free space) in bytes of Docker's data file system or containerd's, whichever is fuller.
+        """(size, free space) in bytes of the fuller of two file systems: Docker's data and containerd's images.
 
-        Returns (0, 0) if either could not be measured, unless the other one is nearly full.
+        If one of the two could not be measured, the result is (0, 0), which means unknown. But a nearly full file
+        system is always returned.
         """
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
@@ -86,7 +87,7 @@ class LoadReport(msgspec.Struct, frozen=True):
 
 
 class SocketChanges(msgspec.Struct, frozen=True):
-    """Changes to a container's sockets.
+    """Changes to a container's sockets since the node's previous report.
 
     Addresses are in the format of ``/proc/net/tcp`` (``0100007F:0050``), in the node's byte order.
     """

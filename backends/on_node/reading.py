@@ -189,11 +189,13 @@ def balancer() -> "dict[str, Any]":
 
 
 def ipvs_backends(rules: str, table: str) -> "tuple[list[str], dict[str, list[str]]]":
-    """Parses Swarm's load balancer setup from iptables ``rules`` and ``table``, the text of ``/proc/net/ip_vs``.
+    """Parses the setup of Swarm's IPVS load balancer.
 
-    Returns the virtual IPs and published ports that have a MARK rule, and a dict with the task addresses behind each.
-    The firewall mark links a rule to its IPVS service. A swarm service uses one mark for its virtual IP and all of its
-    published ports.
+    ``rules`` is the text of the iptables rules. ``table`` is the text of ``/proc/net/ip_vs``. A MARK rule links a
+    virtual IP or published port to the IPVS service with the same firewall mark.
+
+    Returns a list and a dict. The list holds the virtual IPs and published ports that have a MARK rule. The dict maps
+    each virtual IP or port to the addresses of its tasks.
     """
     names, backends = {}, {}  # type: dict[int, list[str]], dict[str, list[str]]
     for rule in rules.splitlines():

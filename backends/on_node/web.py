@@ -38,8 +38,8 @@ _WATCHES = {}  # type: dict[tuple[str, str], threading.Event]
 def get(request: "dict[str, Any]") -> "dict[str, Any]":
     """Sends one HTTP GET request, with a timeout of ``request["limit"]`` seconds. Returns ``web.WebResponse`` fields.
 
-    If the server's certificate is invalid, the request is sent only if ``request["insecure"]`` is set. With
-    ``request["handshake_only"]``, it stops after the TLS handshake.
+    If the server's certificate is invalid, the request is sent only if ``request["insecure"]`` is set. If
+    ``request["handshake_only"]`` is set, only the TLS handshake is performed.
     """
     if not re.fullmatch("[!-~]+", request["target"] + request["authority"] + request["marker"]):
         raise ValueError("the request has a space or control character")
@@ -125,8 +125,8 @@ def _handshake(connect: "Callable[[], socket.socket]", request: "dict[str, Any]"
 def _hello_marker(request: "dict[str, Any]") -> str:
     """Returns a made-up ALPN protocol name, by which a packet capture can recognize our TLS handshake.
 
-    The name contains the request's marker string reversed. With the marker itself, a handshake that a proxy passes
-    through would be mistaken for a forwarded plain HTTP request.
+    The capture recognizes our plain HTTP request by the unique string ``request["marker"]``. The ALPN name contains
+    that string reversed, so that the handshake is not mistaken for the HTTP request.
     """
     return "dnet-tui/" + str(request["marker"])[::-1]
 
@@ -212,7 +212,10 @@ def _read_head(sock: socket.socket, end: float, result: "dict[str, Any]") -> "tu
 
 
 def _read_body(sock: socket.socket, headers: "dict[str, str]", body: bytes, result: "dict[str, Any]") -> None:
-    """Reads enough of a body to show that large packets arrive. Only its size is reported."""
+    """Reads enough of an HTTP response's body to show that large packets arrive.
+
+    The number of bytes read is stored in ``result``. The content is discarded.
+    """
     length, chunked = headers.get("content-length", ""), "chunked" in headers.get("transfer-encoding", "")
     size = min(int(length), _MAX_BODY) if re.fullmatch("[0-9]{1,18}", length) else None
     if result["status"] in (204, 304) or "event-stream" in headers.get("content-type", ""):
@@ -232,11 +235,13 @@ def _read_body(sock: socket.socket, headers: "dict[str, str]", body: bytes, resu
 
 
 def watch(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Captures a reverse proxy's TCP traffic, to see whether it receives a test request and where it forwards it.
+    """Captures a reverse proxy's TCP traffic, to see whether a test request arrives and where it is forwarded to.
 
-    Runs until the backend responds, ``_unwatch`` is called or time runs out. Returns the fields of ``web.Forwarding``.
-    The request is recognized by a unique string in its ``User-Agent`` header, which works even if a busy proxy reuses a
+    The request is recognized by a unique string in its ``User-Agent`` header. This works even if the proxy reuses a
     connection.
+
+    The capture runs until the backend responds, ``_unwatch`` is called or time runs out. Returns the fields of
+    ``web.Forwarding``.
     """
     marker, end = request["marker"].encode(), time.monotonic() + request["limit"]
     result, dials = {}, {}  # type: dict[str, Any], dict[tuple[str, int, int], str]
@@ -295,7 +300,10 @@ def _connecting() -> "set[tuple[str, int, int]]":
 
 
 def _segment(data: bytes, protocol: int, outgoing: bool) -> "tuple[tuple[str, int, int], int, bytes]":
-    """Returns (remote address, remote port, local port), the flags and the payload of a TCP packet."""
+    """Parses a TCP packet into (connection, TCP flags, payload).
+
+    The connection is given as (remote address, remote port, local port).
+    """
     if protocol == _IPV4 and len(data) >= 40 and data[9] == socket.IPPROTO_TCP:
         address, tcp = socket.inet_ntoa(data[16:20] if outgoing else data[12:16]), data[(data[0] & 15) * 4 :]
     elif protocol == _IPV6 and len(data) >= 60 and data[6] == socket.IPPROTO_TCP:

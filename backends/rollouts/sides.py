@@ -43,7 +43,8 @@ class TaskClassifier:
     def is_new(self, task: Task) -> bool:
         """Returns whether ``task`` was created by the service's latest update.
 
-        After a rollback from image v2 to v1, the v2 tasks are the new ones.
+        A rollback does not count as an update here. If an update from image v1 to v2 is rolled back, the v2 tasks are
+        still the new ones.
         """
         if not self.is_rollback:
             return (task.created or 0.0) >= self.started
@@ -74,7 +75,10 @@ class TaskClassifier:
 
 
 def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = None) -> TaskClassifier:
-    """Returns a classifier that separates the tasks created by a service's latest update from older tasks."""
+    """Returns a classifier that separates the tasks created by a service's latest update from older tasks.
+
+    ``rolled_at`` is the time at which a rollback of that update started, if known.
+    """
     update = service.update
     if update is None:
         # Nothing is being replaced: existing tasks are up to date, and those created since show the change's effect.
@@ -98,9 +102,9 @@ def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = Non
 
 
 def _abandoned_image(service: Service, tasks: Iterable[Task], started: float) -> str:
-    """Returns the image that the failed update tried to deploy before it was rolled back; empty if unknown.
+    """Returns the image of a service update that was rolled back; empty if unknown.
 
-    It is read from the update's tasks, because an automatic rollback discards the failed spec.
+    An automatic rollback discards the failed spec. So the image is taken from the tasks that the update created.
     """
     tried = [t for t in tasks if (t.created or 0.0) >= started and t.image not in ("", service.image)]
     return max(tried, key=lambda t: t.created or 0.0).image if tried else ""

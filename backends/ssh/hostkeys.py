@@ -57,8 +57,8 @@ class HostKeyEntry:
 class Trust:
     """The trusted keys, certificate authorities and revoked keys that the known_hosts files list for one host.
 
-    ``own`` holds the entries that match both the host's name and its port. Only these can cause a "host key changed"
-    error.
+    If ``[host]:port`` is not listed, the keys of plain ``host`` are used as a fallback. The field ``own`` holds the
+    host's entries without that fallback. Only those entries can cause a "host key changed" error.
     """
 
     keys: tuple[SSHKey, ...]
@@ -125,8 +125,10 @@ class KnownHosts:
     def trust(self, target: SshTarget) -> Trust:
         """Returns the host keys that the known_hosts files list for ``target``.
 
-        Raises ``HostKeyRefused`` if the list of revoked keys cannot be read; OpenSSH also rejects every host then.
-        Raises ``Unreachable`` if the host is not found and one of the files is unreadable.
+        Raises ``HostKeyRefused`` if the list of revoked keys cannot be read. OpenSSH also rejects every host in that
+        case.
+
+        Raises ``Unreachable`` if no entry for the host is found and a known_hosts file is unreadable.
         """
         keys: list[SSHKey] = []
         authorities: list[SSHKey] = []
@@ -150,7 +152,10 @@ class KnownHosts:
         return Trust(tuple(keys), tuple(authorities), tuple(revoked), tuple(own), tuple(unread))
 
     def lists(self, target: SshTarget) -> bool:
-        """Returns whether the known_hosts files have an entry for ``target``; also true if they cannot be read."""
+        """Returns whether the known_hosts files have an entry for ``target``.
+
+        If an unreadable file makes it impossible to tell, the result is true.
+        """
         try:
             trust = self.trust(target)
         except (HostKeyRefused, Unreachable):

@@ -35,7 +35,8 @@ _DUAL_LOGGING_SINCE = (20, 10)
 def readable(driver: str, options: Mapping[str, str] | None = None, version: str = "") -> bool:
     """Returns whether ``docker logs`` works for a container that uses the log driver ``driver``.
 
-    An engine of unknown version is assumed to be recent.
+    ``options`` holds the container's ``--log-opt`` values. ``version`` is the Docker Engine version; if it is empty, a
+    recent engine is assumed.
     """
     if driver in ("", *LOCAL_LOG_DRIVERS):
         return True

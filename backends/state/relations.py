@@ -132,7 +132,7 @@ class Relations(Struct, frozen=True):
     # -- networks ---------------------------------------------------------------------------------------
 
     def network(self, target: str) -> Network | None:
-        """Finds a network by ID or by name. Old stack specs refer to networks by name.
+        """Finds a network by ID or by name. A service's spec may use either.
 
         If several networks have the name, a swarm network is preferred.
         """
@@ -143,7 +143,10 @@ class Relations(Struct, frozen=True):
         return next((n for n in named if n.is_swarm), named[0] if named else None)
 
     def networks_of(self, service: Service) -> tuple[Network, ...]:
-        """Returns a service's networks, sorted by name, including ``ingress`` if it uses the routing mesh."""
+        """Returns a service's networks, sorted by name.
+
+        ``ingress`` is included if the service uses the routing mesh.
+        """
         networks: dict[str, Network] = {}
         for target in (*(n.target for n in service.networks), *(v.network_id for v in service.virtual_ips)):
             network = self.network(target)
@@ -230,7 +233,7 @@ class Relations(Struct, frozen=True):
     def ports(self) -> tuple[PublishedAt, ...]:
         """All published ports of services and standalone containers, sorted by number.
 
-        If two of them clash over a port, the entry's ``conflict`` field describes the clash.
+        If two services or containers compete for the same port, the entry's ``conflict`` field says so.
         """
         s = self.snapshot
         standalone = _PUBLISHING.of(s, "")
@@ -276,7 +279,10 @@ class Relations(Struct, frozen=True):
 
 
 def relations(snapshot: Snapshot) -> Relations:
-    """Returns the indexed lookups for a snapshot, such as tasks by service. Cheap enough for every row."""
+    """Returns the indexed lookups for a snapshot, such as tasks by service.
+
+    The indexes are cached, so calling this function repeatedly is cheap.
+    """
     return Relations(snapshot)
 
 

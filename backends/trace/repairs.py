@@ -21,7 +21,10 @@ class ServiceRepair(NamedTuple):
 
 
 def repairs(snapshot: Snapshot, service: Service) -> Iterator[ServiceRepair]:
-    """Yields alternative commands that may bring back a service that has no running task, the most promising first."""
+    """Yields commands that may get a service running again, the most promising first.
+
+    This is for a service with no running task. The user needs to run only one of the commands.
+    """
     placement = why_pending(service, snapshot)
     remedies = [one.command for one in placement.remedies] if placement is not None else []
     failures = (
@@ -51,7 +54,10 @@ def repairs(snapshot: Snapshot, service: Service) -> Iterator[ServiceRepair]:
 
 
 def _broke_with_update(snapshot: Snapshot, service: Service) -> bool:
-    """Returns whether a service's last update broke it: its tasks have failed or been unschedulable only since then."""
+    """Returns whether a service's last update broke the service.
+
+    That is assumed if some tasks have failed or cannot be scheduled, and none of them is older than the update.
+    """
     update = service.update
     if update is None or update.started is None or not service.previous_image or update.state.startswith("rollback"):
         return False

@@ -1,6 +1,6 @@
-"""Runs DNS lookups, pings and connection attempts to test whether one container can reach a destination.
+"""Tests whether one container can reach a destination, with DNS lookups, pings and connection attempts.
 
-They run in the network namespaces of the source and the destination.
+The tests run in the network namespaces of the source and the destination.
 """
 
 from __future__ import annotations
@@ -149,8 +149,10 @@ class Tester:
     def _chosen_ports(self) -> tuple[int, ...]:
         """Returns the destination ports for a connectivity test.
 
-        If the user named no port, these are the ports that the destination listens on. Failing that, they are the
-        container ports that its service publishes. A TCP test switches to UDP ports if there are no TCP ports.
+        The first choice is the port that the user named. The second is the ports that the destination listens on. The
+        third is the container ports that the destination service publishes.
+
+        If no TCP port is found, the test switches to UDP.
         """
         if self._port:
             return (self._port,)
@@ -171,9 +173,10 @@ class Tester:
         return ()
 
     async def _try_gossip(self, sources: Collection[str], targets: set[str]) -> None:
-        """Tests whether the nodes in ``sources`` can connect to the gossip port (7946) of those in ``targets``.
+        """Tests whether the nodes in ``sources`` can connect to the gossip port (7946) of the nodes in ``targets``.
 
-        This port needs its own test, because overlay traffic keeps working for a while after the port is blocked.
+        Pings between containers would not reveal a blocked gossip port, because overlay traffic keeps working for a
+        while without gossip.
         """
         view = self._evidence.view
         testers = {node: PortTester(partial(self._inside.request, node)) for node in sources if node in view.nodes}
@@ -182,9 +185,10 @@ class Tester:
         self._evidence.port_checks.update(results)
 
     async def _try_mesh(self) -> None:
-        """Tests the tasks behind a published port directly from the nodes' ingress load balancers.
+        """Pings and connects to each task behind a published port, using the task's own address.
 
-        A connection to the port itself reaches only one task, so it could miss a broken one.
+        The tests run in the nodes' ingress load balancers. Connecting to the published port is not enough: that reaches
+        only one task, so it could miss a broken task.
         """
         tests = []
         for balancer, paths in groupby(suspects.mesh_connections(self._evidence), lambda path: path[0]):
@@ -193,9 +197,9 @@ class Tester:
         await asyncio.gather(*tests)
 
     async def _try_sizes(self) -> None:
-        """Looks for MTU problems by sending full-size pings along each working connection.
+        """Looks for MTU problems by sending full-size pings to the addresses that small packets can reach.
 
-        If such a ping is lost, finds the largest size that gets through, and where the ping is dropped.
+        If a full-size ping is lost, finds the largest size that gets through, and where the ping is dropped.
         """
         evidence = self._evidence
         evidence.sizes = suspects.size_tests(evidence)
@@ -244,8 +248,8 @@ class Tester:
     async def _read_health(self, task: Task | None) -> None:
         """Records the output of a stopped task's last health check, if that check failed.
 
-        The task's status is not enough: if Swarm stops an unhealthy container and it exits cleanly, the task has no
-        error.
+        The task's status may not show the failure. When Swarm stops an unhealthy container, the container may exit with
+        code 0, and the task then has no error.
         """
         if task is None or not task.container_id:
             return
@@ -328,7 +332,10 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns up to eight client containers in this test whose kernel counters show failed TCP connects."""
+        """Returns up to eight client containers in this test whose kernel counters show failed TCP connects.
+
+        With ``each_minute=True``, a container is included only if it averages at least one failure per minute.
+        """
         sources = []
         for endpoint in self._from:
             inside = self._evidence.view.containers.get(endpoint.id, responses.ContainerNetState())
@@ -380,8 +387,10 @@ class Tester:
         self._evidence.port_checks.update(await ports_between(self._cluster, self._evidence.view, retry=False))
 
     async def _try_elsewhere(self) -> None:
-        """Tries the failed connection from containers on other nodes, to see whether the source or the destination is
-        broken.
+        """Connects to the destination of a failed connectivity test from other containers, one per node.
+
+        If they can connect, the problem is on the side of the original source. If not, it is probably at the
+        destination.
         """
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
@@ -408,7 +417,8 @@ class Tester:
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
         """Records the state of the destination container's sockets after a connectivity test.
 
-        Retries while the server has unaccepted connections, so that a briefly busy server is not reported as stuck.
+        If a listening socket has connections in its accept queue, the sockets are read again after a pause. This keeps
+        a briefly busy server from being reported as stuck.
         """
         for _ in range(3):
             state = self._evidence.after[endpoint.id] = await self._request(
@@ -426,10 +436,11 @@ class Tester:
             self._evidence.nodes_after[node.node_id] = state
 
     async def _retest(self) -> None:
-        """Measures packet loss with many pings, between the first two containers that lost any in the initial test.
+        """Measures packet loss more precisely, by sending many pings between one source and one destination.
 
-        On an encrypted network, both nodes also count IPsec (ESP) packets during the pings, because an individual
-        packet cannot be recognized once it is encrypted.
+        It uses the first pair that lost packets in the initial connectivity test.
+
+        On an encrypted network, a capture cannot recognize the pings. So both nodes count IPsec (ESP) packets instead.
         """
         evidence, view = self._evidence, self._evidence.view
         paths = ((a, b, address) for a in self._from for b in self._to for address in evidence.addresses(a, b))
@@ -471,10 +482,10 @@ class Tester:
     async def _request(
         self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: Any
     ) -> _Response:
-        """Runs one network test from inside the network namespace of ``endpoint``, a container or a node.
+        """Runs one network test inside the network namespace of a container or node (``endpoint``).
 
-        ``do`` names the test, such as ``"ping"``. ``kind`` is the class of the result, such as ``PingResults``. Returns
-        an empty result if the test could not be run.
+        ``do`` is the name of the test, such as ``"ping"``. ``kind`` is the class of the result, such as
+        ``PingResults``. Returns an empty result if the test could not be run.
         """
         if endpoint.node_id in self._inaccessible:
             return kind()

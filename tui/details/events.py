@@ -73,8 +73,8 @@ def event_object(event: Event) -> str:
 def event_text(event: Event, snapshot: Snapshot) -> str:
     """Returns the message to display for a Docker event.
 
-    Events that create or remove dnet-tui's relay service (a temporary swarm service for reaching nodes without SSH) get
-    their message from ``snapshot``, because the service's details are not yet known when the event arrives.
+    dnet-tui may start a temporary service to reach nodes without SSH. The events that create or remove this service
+    lack details such as the node. So their message is built from ``snapshot``.
     """
     if event.action in ("create", "remove") and _is_relay_event(event):
         return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
@@ -90,7 +90,7 @@ def short_event_text(event: Event, snapshot: Snapshot) -> str:
 def mark_text(event: Event, snapshot: Snapshot) -> str:
     """Returns the message of an event list entry that reports missed events or a reconnect of the event stream.
 
-    If the stream is not that of the engine that the user connected to, the message includes the node's name.
+    The message names the affected node, unless that is the node that the user connected to.
     """
     node = event_node(event, snapshot) if event.node_id != snapshot.node_id else ""
     return f"{node}: {event.text}" if node and node not in event.text else event.text

@@ -245,7 +245,7 @@ def _node_differences(ctx: RenderContext, cells: int) -> Block:
         s.head("Consequences")
         for value, who in versions[:3]:
             runs = f"{listing(who, max_items=4)} {'runs' if len(who) == 1 else 'run'} {value}: "
-            s.text(bullet("look"), runs, "this version silently ignores features of newer engines.", hang=2)
+            s.text(bullet("look"), runs, "older engines silently ignore features of newer ones.", hang=2)
     if same:
         s.head("Same on all nodes")
         s.note(", ".join(same))

@@ -55,20 +55,20 @@ def plan_rows(plan: Plan, cells: int, *, with_command: bool = True) -> list[Line
         *(row for label, text in plan.facts for row in _fact(label, text, cells, limit or 4)),
         *(_fact("command", plan.redacted_command, cells) if with_command else ()),
         *_file_notes("No effect in Swarm", [note for note in plan.file_notes if not note.translated], cells),
-        *_file_notes("Translated", [note for note in plan.file_notes if note.translated], cells),
+        *_file_notes("Translated for Swarm", [note for note in plan.file_notes if note.translated], cells),
         *_variables(plan.variables, cells),
     ]
 
 
 def _listed_below(plan: Plan, cells: int) -> list[Line]:
-    """Renders a line such as ``Listed below: 2 keys without effect, 3 variables`` for the preview of a stack deploy.
+    """Renders a line such as ``Listed below: 2 Compose keys without effect, 3 variables``.
 
-    The lists of Compose file keys and variables are at the end of the preview, where the user may not scroll to.
+    In the preview of a stack deploy, these lists are at the very end. The line tells the user to scroll down to them.
     """
     translated = sum(note.translated for note in plan.file_notes)
     counts = (
-        (len(plan.file_notes) - translated, "key", " without effect"),
-        (translated, "key", " translated"),
+        (len(plan.file_notes) - translated, "Compose key", " without effect"),
+        (translated, "key", " translated for Swarm"),
         (len(plan.variables), "variable", ""),
     )
     text = ", ".join(f"{plural(count, noun)}{rest}" for count, noun, rest in counts if count)
@@ -76,7 +76,10 @@ def _listed_below(plan: Plan, cells: int) -> list[Line]:
 
 
 def _file_notes(title: str, notes: Sequence[FileNote], cells: int) -> list[Line]:
-    """Renders a section of notes about keys in Compose files, such as keys that Swarm ignores, by file and line."""
+    """Renders a section of notes about keys in Compose files, such as keys that Swarm ignores.
+
+    The notes are grouped by file and sorted by line number.
+    """
     out = section(title, plural(len(notes), "key"), cells) if notes else []
     paths = list(dict.fromkeys(note.file.path for note in notes if note.file is not None))
     names = [os.path.basename(path) for path in paths]
@@ -214,7 +217,7 @@ _ACTION_MARKS = {
 
 
 def _services(services: Sequence[ServiceChange], cells: int) -> list[Line]:
-    """Renders what a stack deploy would do to each service, with the settings that would change."""
+    """Renders what a stack deploy would do to each service, and which of the service's settings would change."""
     if not services:
         return []
     rows: list[_Row] = []
@@ -275,15 +278,16 @@ def _fact(label: str, text: str, cells: int, limit: int = 4) -> list[Line]:
 
 
 def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
-    """Renders a docker command's API requests: the GETs already sent, then those that would change something.
+    """Renders the API requests of a docker command that has not run yet.
 
-    Secrets in JSON bodies are redacted.
+    First come the GET requests that were sent to prepare the command. Then come the requests that would change
+    something. Secrets in JSON bodies are redacted.
     """
     reads = [step for step in steps if step.reads]
     writes = [step for step in steps if not step.reads]
     out: list[Line] = []
     if reads:
-        out += section("Already read", "", cells)
+        out += section("Read requests already sent", "", cells)
         out += [cut_line(line(("GET    ", "muted"), step.path), cells) for step in reads]
     out += section("Requests to send, in order" if writes else "No requests to send", "", cells)
     for step in writes:

@@ -63,9 +63,10 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int, fix_key: st
 
 
 def fixable(report: TraceReport) -> NetworkFault | None:
-    """Returns the network problem whose fix the user can copy or run from the result of a connectivity test.
+    """Returns the problem in a connectivity test's report for which the user is offered a fix.
 
-    This is the cause of the failure, if one was found. Otherwise, it is the first additional warning that has a fix.
+    This is the cause of the failure, if one was found. Otherwise, it is the first of the report's remarks that has a
+    fix.
     """
     return report.fault or next((remark for remark in report.remarks if remark.fix), None)
 

@@ -86,11 +86,13 @@ class ShellEnd:
 
 
 class Shell:
-    """A running shell or command. Background tasks feed its output to a terminal emulator, and send it the user's
-    input.
+    """A running shell or command.
 
-    Inside ``with shell.mirrored()``, it can also be attached directly to the user's terminal, as a ``TerminalStream``.
-    If the emulation library is not installed, ``emulator`` is ``None`` and ``no_emulator`` holds the error message.
+    Background tasks copy its output to a terminal emulator, and forward the user's input. If the emulation library is
+    not installed, ``emulator`` is ``None`` and ``no_emulator`` holds the error message.
+
+    Inside ``with shell.mirrored()``, this object can also be attached directly to the user's terminal, as a
+    ``TerminalStream``.
     """
 
     def __init__(self, target: ShellTarget, one_off: OneOff | None = None) -> None:
@@ -132,10 +134,10 @@ class Shell:
 
     @property
     def is_in_use(self) -> bool:
-        """Whether closing this shell needs a confirmation.
+        """Whether the user must confirm before this shell is closed.
 
-        It does if the command may still be running, or if closing also removes the temporary copy of a service that it
-        ran in.
+        True if the command may still be running. Also true if the shell has a temporary service of its own, which
+        closing would remove.
         """
         return self.end is None or bool(self._lost) or self.one_off is not None
 
@@ -186,8 +188,9 @@ class Shell:
             self._resized.set()
 
     async def close(self) -> None:
-        """Ends the command if it is still running, and removes any temporary service created for it. Raises
-        ``BackendError``.
+        """Ends the command if it is still running. Also removes the shell's temporary service, if it has one.
+
+        Raises ``BackendError`` on failure.
         """
         if self._closing is None:
             self._closing = asyncio.ensure_future(self._close())
@@ -212,10 +215,10 @@ class Shell:
 
     @contextlib.contextmanager
     def mirrored(self) -> Iterator[None]:
-        """Also passes the shell's output to ``read`` during the ``with`` block, so that it can go to the user's
-        terminal.
+        """Makes the shell's output available from ``read()`` for the duration of the ``with`` block.
 
-        Meanwhile the emulator does not reply to the program's terminal queries, because the user's terminal does.
+        The caller can then copy the output to the user's terminal. That terminal replies to the program's terminal
+        queries, so the emulator does not.
         """
         self._mirror = mirror = asyncio.Queue[bytes](maxsize=1)
         try:

@@ -31,7 +31,7 @@ _DRIVER_PATHS: Mapping[Kind, tuple[tuple[str, ...], str, str]] = {
 async def unreadable(cluster: Cluster, key: Key) -> Unreadable | None:
     """Returns why the log driver of a service, task or container prevents reading its log.
 
-    Returns ``None`` if the log is readable or that cannot be determined.
+    Returns ``None`` if the log is readable, or if the log driver is unknown.
     """
     try:
         document = await cluster.inspect(key)

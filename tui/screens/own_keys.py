@@ -36,9 +36,10 @@ class OwnKeysPage(Page):
     ui: OwnKeysUi
 
     def accepts_action(self, action: ActionSpec) -> bool:
-        """Returns whether ``action``, one of this page's own key bindings, can run right now.
+        """Returns whether one of this page's own key bindings can run right now.
 
-        If it cannot, the page may handle the key as typed text (``type_key``). Otherwise the global key bindings apply.
+        If the result is false, the key is passed to ``type_key`` as typed text. If ``type_key`` declines it too, the
+        global key bindings apply.
         """
         return True
 

@@ -33,12 +33,12 @@ def relay_policy(
 ) -> RelayPolicy:
     """Returns whether and how dnet-tui may start its relay service on the engine ``spec``.
 
-    The relay service is a temporary swarm service for reaching nodes without SSH. The result does not log to the
-    journal yet; see ``journal_recorder``.
+    The relay service is a temporary swarm service for reaching nodes without SSH. To log its activity, the caller must
+    add a ``journal_recorder`` to the returned policy.
 
-    ``readonly`` and ``requested`` are the flags ``--readonly`` and ``--via-swarm``. ``config_missing`` is true in a
-    container that cannot see the user's configuration. In a context marked as production, the user is always asked
-    first, unless they have already ``confirmed`` by giving the context's name.
+    ``readonly`` is the ``--readonly`` flag. ``requested`` is the ``--via-swarm`` flag. ``config_missing`` is true in a
+    container that cannot see the user's configuration. ``confirmed`` is true if the user has already given the
+    context's name as confirmation. Without that, the user is always asked first in a context marked as production.
 
     Raises ``UsageError`` if ``--via-swarm`` was given but a setting, such as read-only mode, forbids the service.
     """
@@ -78,8 +78,8 @@ def relay_policy(
 def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
     """Returns the context names that the user may type to confirm starting dnet-tui's relay service in production.
 
-    The prompt shows the first name. The result is empty unless the engine's context is marked as production, or another
-    docker context with the same address is.
+    The prompt shows the first name. The result is empty if the engine is not a production engine. An engine counts as
+    production if any docker context with its address is marked as production.
     """
     marks = config.marks(spec)
     if marks.mark == "production":
@@ -89,7 +89,7 @@ def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
 
 
 def journal_problem(path: Path | None) -> str:
-    """Returns why dnet-tui's change journal at ``path`` is not writable; empty if it is."""
+    """Returns why dnet-tui's change journal at ``path`` cannot be written; empty if the journal is writable."""
     from backends.change.run.journal import Journal
 
     try:
@@ -102,11 +102,10 @@ def journal_problem(path: Path | None) -> str:
 def journal_recorder(
     path: Path, context: str, snapshot: Callable[[], Snapshot], warn: Callable[[str], object]
 ) -> Callable[[RelayRecord], None]:
-    """Returns a callback that logs what dnet-tui's relay service does, such as starting, to the change journal at
-    ``path``.
+    """Returns a callback for ``RelayPolicy.record`` that writes to the change journal at ``path``.
 
-    It is meant for ``RelayPolicy.record``. If the journal cannot be written, the callback calls ``warn`` with a
-    message.
+    The callback logs what dnet-tui's relay service does, such as starting. If the journal cannot be written, the
+    callback calls ``warn`` with a message.
     """
 
     @functools.cache

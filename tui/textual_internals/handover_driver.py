@@ -40,8 +40,9 @@ _LEGACY_KEYS, _PREVIOUS_KEYS = "\x1b[>0u", "\x1b[<u"
 class _TerminalWriter:
     """File-like wrapper of standard output for Textual's writer thread.
 
-    Always writes UTF-8. This is safe on terminals with other encodings, because the app uses only ASCII on them. Never
-    raises: if the terminal has closed, it calls ``on_closed`` and drops further output.
+    Always writes UTF-8. On a terminal with another encoding the app draws only ASCII, so the encoding does not matter.
+
+    Never raises. If the terminal has closed, the writer calls ``on_closed`` and drops further output.
     """
 
     def __init__(self, descriptor: int, on_closed: Callable[[], None]) -> None:
@@ -100,16 +101,20 @@ class HandoverDriver(LinuxDriver):
         self._file = cast("TextIOWrapper[Any]", _TerminalWriter(1, self._on_terminal_closed))
 
     def write(self, data: str) -> None:
-        """Writes ``data``, or drops it while a shell has the terminal. The screen is repainted when the app resumes."""
+        """Writes ``data`` to the terminal, unless another program, such as a shell, is using the terminal.
+
+        In that case ``data`` is dropped. The screen is repainted when the app resumes.
+        """
         if not self._handed_over:
             super().write(data)
 
     def capture_keys(self, prefix: str | None) -> None:
-        """Passes input on unparsed, for a shell, until the control character ``prefix`` is typed. ``None`` resumes
-        parsing.
+        """Turns key parsing off, so that raw input can be forwarded to a shell.
 
-        The kitty keyboard protocol is turned off meanwhile, because it ignores the user's keyboard layout. For example,
-        it reports alt+< as alt+shift+comma, and ^c on a Cyrillic layout as ctrl with a Cyrillic letter.
+        ``prefix`` is the control character that ends raw input when typed. Pass ``None`` to turn parsing on again.
+
+        The kitty keyboard protocol is off during raw input, because the protocol ignores the user's keyboard layout.
+        For example, it reports alt+< as alt+shift+comma, and ^c on a Cyrillic layout as ctrl with a Cyrillic letter.
         """
         self.capture.request(prefix)
         legacy = prefix is not None and not constants.DISABLE_KITTY_KEY
@@ -167,7 +172,10 @@ class HandoverDriver(LinuxDriver):
         self._stopped.recv(1)
 
     def suspend_application_mode(self) -> None:
-        """Releases the terminal to another program, such as a shell or editor. App output is dropped until resumed."""
+        """Releases the terminal to another program, such as a shell or editor.
+
+        The app's output is dropped until ``resume_application_mode`` is called.
+        """
         self._handing_over = True
         try:
             super().suspend_application_mode()
@@ -178,9 +186,9 @@ class HandoverDriver(LinuxDriver):
     def resume_application_mode(self) -> None:
         """Takes back control of the terminal after the app was suspended, and repaints everything.
 
-        If the app is resumed in the background, as with ``bg``, it stops again until it is in the foreground.
+        If the app runs in the background, as after ``bg``, this method first waits until the app is in the foreground.
 
-        SIGSTOP suspends the app without releasing the terminal. In that case this only repaints.
+        After a SIGSTOP, the app never released the terminal, so this method only repaints.
         """
         if self._handed_over:
             self._wait_for_foreground()
@@ -192,8 +200,8 @@ class HandoverDriver(LinuxDriver):
     def _sigtstp_application(self, *_: object) -> None:
         """Handles SIGTSTP by asking the event loop to stop the process.
 
-        A signal handler can interrupt the main thread anywhere, even while it holds the lock of the output queue.
-        Textual's handlers write to that queue, and then wait for the lock forever.
+        Textual's own handler can deadlock, because it writes to the output queue directly. The signal may have
+        interrupted the main thread while that thread held the queue's lock.
         """
         self._stop_requested = True
         if self._loop.is_running():
@@ -202,17 +210,24 @@ class HandoverDriver(LinuxDriver):
             self._stop_process()
 
     def _sigcont_application(self, *_: object) -> None:
-        """Handles SIGCONT by asking the event loop to repaint. Cancels a pending stop, as the kernel does."""
+        """Handles SIGCONT by asking the event loop to repaint.
+
+        An earlier SIGTSTP that the event loop has not acted on yet is discarded. The kernel treats pending stop signals
+        the same way.
+        """
         self._stop_requested = False
         if self._loop.is_running():
             self._loop.call_soon_threadsafe(self._continued)
 
     def _has_terminal(self) -> bool:
-        """Whether the app is using the terminal: it has started, has not handed it over and is not exiting."""
+        """Whether the app is using the terminal. False before startup, during exit, and while the app is suspended."""
         return self._key_thread is not None and self._key_thread.is_alive()
 
     def _stop_process(self) -> None:
-        """Stops the process until SIGCONT. If the app has the terminal, it is released for that time."""
+        """Suspends dnet-tui until it receives SIGCONT.
+
+        If the app is using the terminal, the terminal is released first and taken back afterwards.
+        """
         release = self._stop_requested and self._has_terminal()
         if release:
             self.suspend_application_mode()
@@ -229,7 +244,8 @@ class HandoverDriver(LinuxDriver):
     def _wait_for_foreground(self) -> None:
         """Blocks until this process is in the terminal's foreground.
 
-        In the background, ``tcdrain`` stops the process with SIGTTOU.
+        The waiting is done by ``tcdrain``: when a background process calls it, the kernel stops the process with
+        SIGTTOU.
         """
         while True:
             try:

@@ -78,7 +78,11 @@ class CommandEnvironment:
             raise refuse(f"open {path}: {reason}", flag, "use the path of a readable file") from error
 
     def text(self, path: str, flag: str) -> str:
-        """Reads the UTF-8 file given with ``flag``. Raises ``BadCommand``."""
+        """Reads the file at ``path`` as UTF-8 text.
+
+        Raises ``BadCommand`` if the file is unreadable or not UTF-8. ``flag`` names the docker flag that the error is
+        about.
+        """
         try:
             return self.file(path, flag).decode("utf-8-sig")
         except UnicodeDecodeError:
@@ -90,7 +94,11 @@ class CommandEnvironment:
 
 
 def requires_newer_api(since: str, version: str) -> bool:
-    """Returns whether API version ``since`` is newer than the engine's ``version``; false if ``version`` is unknown."""
+    """Returns whether the engine's API is too old for a feature.
+
+    ``since`` is the API version that introduced the feature. ``version`` is the engine's API version. The result is
+    false if either is empty.
+    """
     return bool(since and version) and _numbers(since) > _numbers(version)
 
 

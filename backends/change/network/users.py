@@ -78,10 +78,10 @@ def summarize_users(users: Sequence[NetworkUser]) -> str:
 
 
 def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
-    """Returns a copy of the cluster state ``snapshot`` as if dnet-tui were connected to the node ``node_id``.
+    """Returns a copy of the snapshot that looks as if dnet-tui were connected to the node ``node_id``.
 
-    This affects lookups by name. For example, every node has a network called ``bridge``; in the copy, that name refers
-    to the one on ``node_id``.
+    This affects lookups by name. For example, every node has a network called ``bridge``. In the copy, that name refers
+    to the network on ``node_id``.
     """
     if node_id in ("", snapshot.node_id) or snapshot.engine is None:
         return snapshot
@@ -178,7 +178,7 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
             endpoint.node_id,
             snapshot.node_name(endpoint.node_id),
             _bare(endpoint.ipv4 or endpoint.ipv6),
-            "safe: its container is gone",
+            "safe to remove: its container is gone",
             quoting.join(["docker", "network", "disconnect", "--force", network.name, endpoint.name]),
         )
     for other in snapshot.networks.values():

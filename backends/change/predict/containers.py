@@ -36,8 +36,8 @@ def action_effects(
 ) -> Iterator[PredictedEffect]:
     """Yields the predicted effects of an API request that starts, stops, changes or removes an existing container.
 
-    ``act`` is the last segment of ``POST /containers/ID/…``, such as ``stop``, or ``remove`` for a ``DELETE``.
-    ``details`` is the container's ``docker inspect`` output.
+    ``act`` names the request: ``stop`` for ``POST /containers/ID/stop``, and so on. For a ``DELETE`` request, ``act``
+    is ``remove``. ``details`` is the container's ``docker inspect`` output.
     """
     name, id = str(details.get("Name", "")).removeprefix("/"), str(details.get("Id", ""))
     host, running = as_object(details.get("HostConfig")), bool(nested(details, "State", "Running"))

@@ -43,8 +43,9 @@ class SpecUpdate:
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the service's published ports differ between its ``PreviousSpec`` and its current spec. The update
-        that is about to be sent is not considered.
+        """Whether the service's last update changed its published ports.
+
+        This compares the service's ``PreviousSpec`` with its current spec, not with the proposed spec ``after``.
         """
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
@@ -70,8 +71,9 @@ def _unplaced(template: Spec) -> Spec:
 
 @dataclass(frozen=True, slots=True)
 class _ReplicaSlot:
-    """The current and past tasks of one replica, such as ``web.2``, oldest first. For a global service, these are its
-    tasks on one node.
+    """The current and past tasks of one replica, such as ``web.2``.
+
+    A global service has one replica per node. ``tasks`` is sorted oldest first.
     """
 
     service: Service
@@ -93,10 +95,9 @@ class _ReplicaSlot:
 
 
 def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
-    """Returns the volume names and host paths that a service's tasks will still have mounted after a docker command
-    with the predicted ``effects``.
+    """Returns the volume names and host paths that a service will still have mounted after a docker command.
 
-    The result is empty if none of the service's current tasks will remain on a node.
+    ``effects`` lists what the command is predicted to do. If it stops all of the service's tasks, the result is empty.
     """
     placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
     return {mount.source for mount in service.mounts if placed}
@@ -111,7 +112,10 @@ def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -
 
 
 def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which services will be left with no tasks by a docker command with the predicted ``effects``."""
+    """Predicts which services a docker command leaves without any task.
+
+    ``effects`` lists what the command is already predicted to do, such as stopping tasks.
+    """
     stopped = _stopped_ids(effects)
     names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
     names -= {effect.owner for effect in effects if effect.starts_task}
@@ -142,8 +146,9 @@ def _slots(service: Service, snapshot: Snapshot) -> list[_ReplicaSlot]:
 
 
 def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
-    """Returns the nodes that accept tasks and meet a service's placement constraints, whether or not they have enough
-    free resources.
+    """Returns the nodes that accept tasks and meet a service's placement constraints.
+
+    Free CPU and memory are not checked.
     """
     return [node for node in snapshot.nodes.values() if node.takes_tasks and matches(service, node)]
 
@@ -241,8 +246,9 @@ def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedE
 def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] = ()) -> tuple[MountSpec, ...]:
     """Returns a service's mounts whose data does not follow a task to another node.
 
-    These are writable bind mounts, and volumes on a node's own disk. Volumes are checked on the nodes in ``node_ids``,
-    or on all nodes if it is empty.
+    These are writable bind mounts, and volumes that are stored on a node's own disk.
+
+    A volume's driver can differ between nodes. ``node_ids`` lists the nodes to consider; the default is all nodes.
     """
     return tuple(
         mount
@@ -253,10 +259,10 @@ def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] =
 
 
 def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -> bool:
-    """Returns whether a mounted volume is stored on its node's own disk rather than on a network share.
+    """Returns whether a mounted volume is stored on a node's own disk rather than on a network share.
 
-    This is evaluated from the volume's driver and options. If the volume is not in ``snapshot``, the driver and options
-    in ``mount`` are used instead.
+    It is enough that the volume is local on one of the nodes in ``node_ids``. An empty ``node_ids`` means all nodes. On
+    a node where the volume is unknown, the driver and options in ``mount`` decide.
     """
     by_node = {
         v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source
@@ -329,7 +335,7 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
         return (replace(effect, rollout=rollout) for effect in _rolled(slot, task, new, update, snapshot))
 
     if old.is_job:
-        yield PredictedEffect(Action.RESTART, "service", old.name, old.id, note="every update runs a job again")
+        yield PredictedEffect(Action.RESTART, "service", old.name, old.id, note="it is a job, so any update reruns it")
         for slot in slots:
             yield from _deleted([task for task in slot.tasks if _is_active(task)], old, snapshot)
             # Finished tasks of a replicated job stay as history.
@@ -386,10 +392,10 @@ def _is_undecided(ranked: Sequence[tuple[float, _ReplicaSlot, Task]], replicas: 
 
 
 def _scale_down_order(occupied: Sequence[tuple[_ReplicaSlot, Task]]) -> list[tuple[float, _ReplicaSlot, Task]]:
-    """Orders a service's replicas as swarmkit does for a scale-down. The last ones are removed first.
+    """Sorts a service's replicas as swarmkit does for a scale-down. Swarm removes replicas from the end of this list.
 
-    The order keeps the remaining replicas spread evenly over the nodes, and prefers to keep running tasks. Tasks
-    without a node come last.
+    Each entry is (rank, replica, task). The first task on each node has rank 1, the second has rank 2, and so on. This
+    keeps the remaining replicas spread evenly. Running tasks are ranked first, and tasks without a node last.
     """
     per_node = Counter[str]()
     ranked: list[tuple[float, _ReplicaSlot, Task]] = []
@@ -452,8 +458,8 @@ def node_changed(
 ) -> Iterator[PredictedEffect]:
     """Predicts which tasks stop, move or start when a node is updated. ``node`` already has the new settings.
 
-    Any node update also makes Swarm replace the node's global-service tasks that have an outdated spec. To detect
-    those, ``current`` holds the specs of the global services, by service ID.
+    On any node update, Swarm also replaces the node's outdated tasks of global services. The argument ``current`` is
+    needed to detect these tasks. It maps the ID of each global service to the service's specs.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -486,9 +492,10 @@ def node_changed(
 def _reconciled(
     slot: _ReplicaSlot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
 ) -> Iterator[PredictedEffect]:
-    """Predicts whether ``docker node update`` restarts a global service's task on that node.
+    """Predicts whether updating a node restarts the task that a global service has on the node.
 
-    Swarm restarts the task if its spec is out of date, even if the service's rolling update is paused.
+    Swarm restarts the task if the task's spec is out of date, even if the service's rolling update is paused.
+    ``resumed`` is true if the node did not accept tasks before the update.
     """
     service, task = slot.service, slot.holder
     assert task is not None
@@ -551,10 +558,10 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts the side effects if an overcommitted node rejects the new tasks of ``service``.
+    """Predicts the side effects if a node rejects the new tasks of ``service`` for lack of CPU or memory.
 
-    Tasks that have no node yet may be rejected as well. Each rejection also adds an entry to the task history, so Swarm
-    may delete older tasks from it.
+    The service's unscheduled tasks may be rejected too. Rejected tasks also fill up the task history, so Swarm may
+    delete older tasks.
     """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:

@@ -29,7 +29,7 @@ from backends.state.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class NodeWatch:
-    """Describes what to wait for after ``docker node update``: the node is drained, or its role has changed."""
+    """What to wait for after ``docker node update``: the end of a drain, or a change of the node's role."""
 
     node_id: str
     name: str
@@ -89,7 +89,7 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
 def _unchanged(service: Service, before: Snapshot) -> Watch:
     """Returns what to wait for when ``docker stack deploy`` leaves ``service`` unchanged.
 
-    An earlier update of the service may still be rolling out.
+    Even an unchanged service must be waited for, because an earlier update may still be rolling out.
     """
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
@@ -147,9 +147,10 @@ class _Freshness:
         """The times at which the list of services or nodes was fetched and did not contain the watched object."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Returns a "Waiting for ..." message until ``snapshot`` is recent enough to show a command's result.
+        """Returns a "Waiting for ..." message if ``snapshot`` is too old to show a docker command's result.
 
-        Call it with every snapshot, because it tracks changes between them.
+        Otherwise returns an empty string. Call this method with every new snapshot, because it compares each with the
+        earlier ones.
         """
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
@@ -244,9 +245,9 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, message=awaited, wait=_RECHECK_INTERVAL)
 
     def _duration(self, condition: str, holds: bool, now: float) -> float:
-        """Returns for how many seconds ``condition`` has been true without a break.
+        """Returns for how many seconds a condition, such as ``"disconnected"``, has been true without a break.
 
-        ``holds`` is whether it is true now. If not, its timer is reset and the result is 0.
+        Pass the condition's current truth value as ``holds``. A false value resets the timer, and the result is 0.
         """
         if not holds:
             self._since.pop(condition, None)
@@ -254,9 +255,10 @@ class ChangeWatcher:
         return now - self._since.setdefault(condition, now)
 
     def _with_reason(self, status: Convergence, now: float) -> Convergence:
-        """Delays reporting a failed service update until the task's error arrives, so that the user sees why.
+        """Delays reporting a failed service update until a task's error message is known, so that the user sees why.
 
-        Waits at most ``_REASON_TIMEOUT`` seconds.
+        Returns a ``WORKING`` status during the delay, and otherwise ``status`` unchanged. The delay lasts at most
+        ``_REASON_TIMEOUT`` seconds.
         """
         if status.failures or status.progress not in (ConvergenceState.PAUSED, ConvergenceState.ROLLED_BACK):
             return status
@@ -264,8 +266,7 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
     def _without_node(self, status: Convergence, now: float) -> Convergence:
-        """Returns ``status``, or a failed status if a task has been pending for ``_PENDING_TIMEOUT`` seconds because no
-        node is suitable.
+        """Marks ``status`` as failed if Swarm has found no suitable node for a task for ``_PENDING_TIMEOUT`` seconds.
 
         Swarm itself would leave the task pending forever.
         """
@@ -278,9 +279,9 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Returns ``status``, a command's progress, or a "connection lost" version if the engine is unreachable.
+        """Changes the progress report ``status`` to "connection lost" if the engine is unreachable.
 
-        A short outage still counts as in progress, so that the caller keeps waiting.
+        During a short outage the result is still ``WORKING``, so that the caller keeps waiting.
         """
         lost = snapshot.link.state in _DISCONNECTED
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)
@@ -294,9 +295,9 @@ class ChangeWatcher:
 
 
 def _retry_hint(name: str, progress: ConvergenceState) -> str:
-    """Returns a hint on how to retry or roll back a service that is still failing after ``stack deploy``.
+    """Returns a hint on how to retry or roll back a failing service that ``stack deploy`` did not update.
 
-    It applies when the deploy did not update the service, because the service already matched the compose file.
+    A deploy skips services that already match the compose file, so deploying again would not help.
     """
     retry = (
         "The service already matches the compose file, so it was not updated. "

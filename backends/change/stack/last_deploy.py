@@ -63,9 +63,9 @@ def _key(path: tuple[str, ...]) -> str:
 
 
 def deploy_record(line: str, specs: Mapping[str, Spec]) -> LastDeploy:
-    """Builds the record of a ``stack deploy``: its command ``line``, and a salted hash of each service setting.
+    """Builds the record of a ``stack deploy``, with a salted hash of each service setting.
 
-    ``specs`` holds the service specs as the swarm stores them, by service name.
+    ``line`` is the docker command that was run. ``specs`` maps each service's name to its spec as stored in the swarm.
     """
     salt = uuid4().hex
     values = {name: {_key(path): digest(salt, v) for path, v in fields(spec).items()} for name, spec in specs.items()}
@@ -73,7 +73,10 @@ def deploy_record(line: str, specs: Mapping[str, Spec]) -> LastDeploy:
 
 
 def load_deploy(state: str, swarm: str, stack: str) -> LastDeploy:
-    """Returns the record of a stack's last deploy from the state directory ``state``; empty if there is none."""
+    """Returns the saved record of a stack's last deploy, or a blank ``LastDeploy`` if no record was saved.
+
+    ``state`` is the path of dnet-tui's state directory.
+    """
     return _read(state).get(f"{swarm}/{stack}", LastDeploy())
 
 

@@ -1,4 +1,4 @@
-"""The ``docker volume`` commands. A volume with the ``local`` driver has its data on one node only."""
+"""Implements the ``docker volume`` commands, such as ``create``, ``rm`` and ``prune``."""
 
 from __future__ import annotations
 
@@ -161,9 +161,9 @@ def prune_exemption(volume: Volume) -> str:
 
 
 def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
-    """Returns the volumes that ``docker volume prune`` would remove from this node, given its flags.
+    """Returns the unused volumes on the connected node that match the flags of a ``docker volume prune``.
 
-    Volumes that a container or service uses are left out.
+    The result includes volumes that Docker never prunes, such as those with driver options (see ``prune_exemption``).
     """
     named = request.options.flag("all") or _prunes_named(snapshot) or request.filters.get("all", [""])[0] in TRUE
     unused = (

@@ -106,10 +106,11 @@ TYPICAL_SIZE = {
 def prefer_full_listing(ids: int, typical: int, full_size: int) -> bool:
     """Returns whether to fetch all objects of a kind, rather than only the changed ones by ID.
 
-    ``ids`` is the number of changed objects. ``typical`` is the size of one object in bytes, and ``full_size`` is the
-    size of the whole list.
+    The engine scans all objects even for a request by ID. So such a request pays off only if its response is much
+    smaller.
 
-    Filtering by ID makes the response smaller, but the engine still has to scan all objects.
+    ``ids`` is the number of changed objects. ``typical`` is the size of one object in bytes. ``full_size`` is the size
+    of the whole list in bytes.
     """
     return ids > FEW_IDS and ids * typical * 4 > full_size
 
@@ -188,7 +189,8 @@ class PollState:
     def settle_all(self, settled: float) -> None:
         """Cancels pending refetches, because a request for the full list of objects makes them unnecessary.
 
-        Objects that changed after the time ``settled`` are still refetched.
+        ``settled`` is a cutoff time. The request may miss later changes, so objects that changed later are still
+        refetched.
         """
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
@@ -201,7 +203,10 @@ class PollState:
         self.event_count += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
-        """Takes ``ids`` off the list of objects to fetch again, except those changed after the time ``settled``."""
+        """Cancels the pending refetches of the objects in ``ids``.
+
+        ``settled`` is a cutoff time. Objects that changed later are still refetched.
+        """
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:
                 continue

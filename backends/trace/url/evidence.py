@@ -108,13 +108,14 @@ class UrlEvidence:
 
     @property
     def watched(self) -> bool:
-        """True if packets were captured in every container of the proxy or web server during the request."""
+        """True if a packet capture ran in every container of the URL's reverse proxy or web server during the test."""
         return self.front is not None and 0 < len(self.forwardings) == len(self.front.endpoints)
 
     @property
     def is_unconfirmed(self) -> bool:
-        """True if some server responded, but no packet capture showed the request arriving at the expected proxy or
-        server.
+        """True if the response to the test request may have come from the wrong server.
+
+        That is the case if no packet capture showed the request arriving at the URL's reverse proxy or web server.
         """
         response = self.response
         if (
@@ -127,7 +128,10 @@ class UrlEvidence:
 
     @property
     def passed_nodes(self) -> tuple[str, ...]:
-        """The IDs of the nodes whose NAT rules apply to the request, in order."""
+        """The IDs of the nodes whose NAT rules apply to the test request.
+
+        The client's node comes first, then the node that the request is sent to.
+        """
         return tuple(dict.fromkeys((self.client.node_id, self.nodes[self.entry]))) if self.entry in self.nodes else ()
 
     @property
@@ -154,7 +158,7 @@ class UrlEvidence:
 
 
 def node_addresses(snapshot: Snapshot) -> dict[str, str]:
-    """Maps each node's IP address to its node ID. The node that dnet-tui is connected to comes first."""
+    """Returns ``{IP address: node ID}`` for the swarm's nodes. The node that dnet-tui is connected to comes first."""
     addresses = {} if snapshot.nodes else {"127.0.0.1": snapshot.node_id}
     for node in sorted(
         snapshot.nodes.values(), key=lambda one: (one.id != snapshot.node_id, one.state != "ready", one.name)
@@ -167,9 +171,10 @@ def node_addresses(snapshot: Snapshot) -> dict[str, str]:
 
 
 def publisher(snapshot: Snapshot, port: int, node_id: str | None) -> tuple[Key, int] | None:
-    """Returns (service or container, container port) for the published TCP ``port``; ``None`` if it is not published.
+    """Finds the service or container that publishes a TCP port on the node ``node_id``.
 
-    Only ports published on the node ``node_id`` count, or those on any node if ``node_id`` is ``None``.
+    Returns (key of the service or container, container port), or ``None`` if the port is not published. With
+    ``node_id=None``, all nodes are searched.
     """
     for published in relations(snapshot).ports:
         is_there = node_id is None or not published.node_ids or node_id in published.node_ids
@@ -180,7 +185,11 @@ def publisher(snapshot: Snapshot, port: int, node_id: str | None) -> tuple[Key, 
 
 
 def address_user(snapshot: Snapshot, address: str, seen_from: TraceEndpoint | None) -> AddressUser | None:
-    """Returns the service or container that the container ``seen_from`` would reach at the IP ``address``, if any."""
+    """Returns the service or container that has an IP address; ``None`` if unknown.
+
+    The same address can exist in several networks. ``seen_from`` is the client container, and only what that client
+    would reach counts.
+    """
     if seen_from is None:
         return None
     owner = owner_of(snapshot, address, seen_from)

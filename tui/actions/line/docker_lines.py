@@ -12,9 +12,9 @@ from tui.text.spelling import nearest
 
 @dataclass(frozen=True, slots=True)
 class DockerLine:
-    """Maps a read-only docker command, such as ``service ls``, to the equivalent dnet-tui ``:`` command.
+    """Maps a read-only docker command to the equivalent dnet-tui ``:`` command.
 
-    ``words`` is the docker command, and ``verb`` is the name of the dnet-tui command.
+    For example, ``words=("service", "ls")`` with ``verb="services"`` maps ``docker service ls`` to ``:services``.
     """
 
     words: tuple[str, ...]

@@ -53,9 +53,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
-    """Awaits ``tasks`` and returns (results, whether the wait was cancelled, as by ctrl+c).
+    """Awaits ``tasks`` and returns (results, interrupted).
 
-    If ``tasks[n]`` is cancelled, its result is ``fallbacks[n]``.
+    The second value is true if the wait was cancelled, for example by ctrl+c. If ``tasks[n]`` is cancelled, its result
+    is ``fallbacks[n]``.
     """
     try:
         return [*await asyncio.gather(*tasks)], False

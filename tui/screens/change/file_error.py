@@ -28,8 +28,9 @@ _OFFER = re.compile(r"\brun (dnet-tui deploy .*) \(:deploy in the UI\)")
 
 
 def offered_deploy(errors: Sequence[FlagError]) -> ComposeDeploy | None:
-    """Returns the ``dnet-tui deploy`` command that one of the error messages suggests as an alternative to ``docker
-    stack deploy``, or ``None``.
+    """Returns the ``dnet-tui deploy`` command that one of the errors suggests; ``None`` if no error does.
+
+    Some errors of ``docker stack deploy`` suggest this command as an alternative.
     """
     offers = (parse_line(match[1]) for error in errors if (match := _OFFER.search(error.suggestion)))
     return next((offer for offer in offers if isinstance(offer, ComposeDeploy)), None)
@@ -115,7 +116,10 @@ class FileErrorDialog(Dialog):
 
 
 def _rows(error: FlagError, context: int, cells: int) -> list[Line]:
-    """Renders an error and its fix below the offending line, with ``context`` lines of the file on each side."""
+    """Renders the offending line of a Compose file, followed by the error message and the suggested fix.
+
+    ``context`` is the number of surrounding lines to show before and after.
+    """
     at, texts = (error.file.line, error.file.text) if error.file is not None else (0, ())
 
     def source(first: int, last: int) -> list[Line]:

@@ -120,7 +120,10 @@ class DryRunDialog(Dialog):
 
 
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
-    """Returns the key hints for copying a dialog's docker command, such as ``("c", "copy command")``."""
+    """Returns the key hints for copying a dialog's docker command, such as ``("c", "copy command")``.
+
+    ``key`` is the shortcut for copying. If the command contains secrets, only ``^y`` copies them.
+    """
     if plan.redacted_command == plan.command:
         return ((key, "copy command"),)
     with_secrets = ("^y", "copy with secrets")
