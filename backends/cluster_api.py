@@ -59,8 +59,9 @@ class Nodes(Protocol):
 
     @property
     def swarm_link(self) -> SwarmLink:
-        """The controller for the relay service, a temporary swarm service through which dnet-tui reaches nodes without
-        SSH.
+        """The object that starts and stops dnet-tui's relay service.
+
+        The relay service is a temporary swarm service. It gives dnet-tui access to nodes that SSH cannot reach.
         """
 
     def connect_all(self) -> None:
@@ -103,17 +104,17 @@ class Nodes(Protocol):
         """Opens a login shell on a node's host, or runs ``request.command`` there. Raises ``BackendError``."""
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
-        """Runs a command on the host and waits for it to exit."""
+        """Runs a command on a node's host, and waits up to ``limit`` seconds for the command to exit."""
 
     async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
         """Opens a TCP connection that originates on the node's host. Raises ``BackendError``."""
 
 
 class Logins(LinkProvider, Protocol):
-    """A ``LinkProvider`` that can connect to any host by logging in, as with SSH. It is tried after all other
-    providers.
+    """Creates connections to hosts by logging in, as with SSH.
 
-    It uses the user's SSH settings, and prompts the user for input such as a passphrase.
+    It uses the user's SSH settings, and prompts the user for input such as a passphrase. dnet-tui tries all other
+    connection types (``LinkProvider``) first.
     """
 
     sudo: bool
@@ -136,13 +137,15 @@ class Logins(LinkProvider, Protocol):
         """Tries to log in to ``node`` with the SSH settings in ``mapping``, even if an earlier login was rejected."""
 
     def quiet_link(self, node: Node, cluster: LinkListener) -> NodeLink:
-        """Returns an unopened connection to ``node`` whose login fails instead of prompting the user, as with SSH's
-        ``BatchMode``.
+        """Returns an unopened connection to ``node`` that never prompts the user.
+
+        If the login needs input, it fails, as with SSH's ``BatchMode``.
         """
 
     def set_primary(self, link: NodeLink) -> None:
-        """Called after a failover with the connection to the new manager, which becomes the SSH jump host for new
-        connections.
+        """Makes a manager the SSH jump host for new connections. ``link`` is the connection to that manager.
+
+        Called after dnet-tui has failed over to another manager.
         """
 
     def host_link(self, text: str) -> NodeLink:
@@ -151,8 +154,9 @@ class Logins(LinkProvider, Protocol):
         """
 
     def remember(self, hostname: str, text: str) -> None:
-        """Saves ``text``, such as ``user@host``, as the SSH destination of the node ``hostname``. The user's own
-        settings for that node take precedence.
+        """Saves a node's SSH destination. ``text`` is the destination, such as ``user@host``.
+
+        The user's own settings for that node take precedence.
         """
 
     def known_hosts(self) -> tuple[str, ...]:
@@ -171,7 +175,7 @@ class Cluster(Protocol):
 
     @property
     def engine(self) -> Engine:
-        """The engine that dnet-tui was started on, such as the one given with ``-H``.
+        """The Docker engine that dnet-tui connected to at startup, such as the one given with ``-H``.
 
         Commands that change the swarm are sent to this engine. After a failover, this is the new manager's engine.
         """
@@ -190,9 +194,9 @@ class Cluster(Protocol):
 
     @property
     def traffic(self) -> ConnectionTable:
-        """The containers' network connections, which are collected only on request.
+        """The containers' network connections.
 
-        To request them, pass ``watch`` an ``Interest`` with ``traffic`` set.
+        They are collected only on request. To request them, call ``watch(Interest(traffic=True))``.
         """
 
     @property
@@ -250,12 +254,12 @@ class Cluster(Protocol):
         """Streams raw stats samples of a container."""
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        """Starts a command in a container, on any reachable node."""
+        """Starts a command in a container, like ``docker exec``. The container may be on any reachable node."""
 
     async def engine_at(self, node_id: str) -> Engine:
-        """Returns a node's engine, connecting if necessary. Raises ``BackendError``.
+        """Returns a node's engine, connecting if necessary. Raises ``BackendError`` if the node cannot be reached.
 
-        An empty ID means the engine that dnet-tui was started on.
+        If ``node_id`` is empty, returns ``self.engine``.
         """
 
     async def aclose(self) -> None:
@@ -299,15 +303,15 @@ class JoinTarget(Protocol):
 
     @property
     def login(self) -> str:
-        """``user@host`` if known, else the address that the user entered."""
+        """The machine's SSH destination as ``user@host``. If that is unknown, the address that the user entered."""
 
     @property
     def engine(self) -> Engine: ...
 
     async def open(self, *, again: bool = False) -> Machine:
-        """Logs in and connects to the machine's engine. Raises ``BackendError``.
+        """Logs in to the machine and connects to its Docker engine. Raises ``BackendError`` on failure.
 
-        Waits for the user to answer any login prompts. With ``again``, a login that was refused earlier is retried.
+        Waits for the user to answer any login prompts. Pass ``again=True`` to retry a login that was refused earlier.
         """
 
     async def machine(self) -> Machine | None:
@@ -330,10 +334,13 @@ class HostConnector(Protocol):
         """
 
     def machine(self, node_id: str) -> Machine | str:
-        """Returns a ``Machine`` for running shell commands on a swarm node, or a message saying why there is none."""
+        """Returns a ``Machine`` for running shell commands on a swarm node.
+
+        If commands cannot be run on that node, returns a message that says why.
+        """
 
     def remember(self, hostname: str, text: str) -> None:
-        """Remembers how to reach the node ``hostname``. ``text`` is a destination such as ``user@host``."""
+        """Saves a node's SSH destination. ``text`` is the destination, such as ``user@host``."""
 
     def known_hosts(self) -> tuple[str, ...]:
         """Returns the hosts in ssh_config, for use as suggestions."""

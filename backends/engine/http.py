@@ -1,6 +1,7 @@
-"""An asyncio HTTP client for one Docker engine. It gets its connections from a ``NodeLink``, such as a socket or SSH.
+"""An asyncio HTTP client for one Docker engine.
 
-It never retries a request, so a change is never sent twice.
+The client never retries a request, so a change is never sent twice. Its connections come from a ``NodeLink``, which may
+use a socket or SSH, for example.
 """
 
 from __future__ import annotations
@@ -96,7 +97,7 @@ class HttpClient:
         return response
 
     def close(self) -> None:
-        """Closes idle connections now, and busy ones after their responses."""
+        """Closes all idle connections. A busy connection is closed later, once its response has been read."""
         self._closed = True
         while self._idle:
             self._idle.pop().close()

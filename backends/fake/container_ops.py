@@ -159,9 +159,10 @@ def disconnect(world: World, host: FakeHost, network: Obj, container: Obj) -> No
 
 
 def address_on(world: World, host: FakeHost, network: Obj, requested: str = "") -> str:
-    """Returns a free IP address on ``network`` (``requested``, if given) in CIDR notation.
+    """Returns a free IP address on ``network``, in CIDR notation.
 
-    The result is empty if the network has no subnet or is full. Raises ``HttpError`` if ``requested`` is in use.
+    The result is empty if the network has no subnet or is full. To ask for a specific address, pass it in
+    ``requested``. Raises ``HttpError`` if that address is in use.
     """
     if network["Id"] in world.networks:
         used = world.taken(network["Id"])

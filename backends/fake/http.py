@@ -37,7 +37,10 @@ class HttpRequest:
         return self.query.get(name, "").strip().lower() not in ("", "0", "no", "false", "none")
 
     def filters(self) -> dict[str, list[str]]:
-        """Parses ``filters=``, whose values may be lists or ``{value: true}`` maps. Raises ``HttpError``."""
+        """Parses the JSON in the ``filters`` query parameter. Raises ``HttpError`` 400 if it is invalid.
+
+        Each filter's values may be given as a list or as a ``{value: true}`` map.
+        """
         try:
             decoded = json.loads(self.query.get("filters") or "{}")
             return {key: [str(v) for v in values] for key, values in decoded.items()}

@@ -79,7 +79,8 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
 def _with_blocked_heartbeats(view: NetworkState, node_id: str, fault: NetworkFault) -> NetworkFault:
     """Checks whether a node is down because a firewall blocks its connection to the managers (port 2377).
 
-    Returns the problem report ``fault``, with the blocking rule and a fix added if there is such a rule.
+    ``fault`` is the report that the node is down. If a firewall rule is the cause, returns a copy with that rule and a
+    fix added. Otherwise returns the report unchanged.
     """
     own = view.address(node_id)
     managers = {
@@ -98,9 +99,10 @@ def _with_blocked_heartbeats(view: NetworkState, node_id: str, fault: NetworkFau
 
 
 def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:
-    """Returns the bridge to reattach a detached veth to, and its container's IP address.
+    """Returns (bridge name, container IP address) for a container's veth that has been detached from its bridge.
 
-    The address comes with commas, ready to insert into a message: ``", 172.18.0.3,"``.
+    The address comes with commas, ready to insert into a message: ``", 172.18.0.3,"``. Both strings are empty if the
+    bridge cannot be determined.
     """
     for address in (address for _, address, peer in node.held if peer == detached.index):
         for link in node.interfaces:
@@ -112,7 +114,11 @@ def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> t
 def missing_module(
     view: NetworkState, nodes: Iterable[str], module: str, effect: str, evidence: str
 ) -> NetworkFault | None:
-    """Returns a problem report if any of ``nodes`` is known to lack the kernel module ``module``."""
+    """Returns a problem report if any of the given nodes is known to lack a kernel module.
+
+    ``effect`` is the text that tells the user what fails without the module. ``evidence`` is the text that tells how
+    the problem was detected.
+    """
     lacking = sorted(view.name(id) for id in nodes if id in view.nodes and module in view.nodes[id].missing)
     if not lacking:
         return None

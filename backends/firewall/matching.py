@@ -21,7 +21,7 @@ _ADDRESS_TYPES = ("unspec", "broadcast", "anycast", "multicast", "blackhole", "u
 
 
 def family_of(packet: FirewallPacket) -> str:
-    """Returns ``ip``, ``ip6`` or ``arp``."""
+    """Returns the packet's address family, as named in nftables: ``ip``, ``ip6`` or ``arp``."""
     return "arp" if packet.protocol == "arp" else "ip6" if ":" in packet.destination + packet.source else "ip"
 
 
@@ -47,8 +47,8 @@ def within(address: str, subnet: str) -> bool:
 def _address_type(packet: FirewallPacket, address: str, *, is_own: bool) -> PacketFact:
     """Returns which address types (as in iptables' ``addrtype`` match) apply to one of a packet's addresses.
 
-    Set ``is_own`` if the packet's direction implies a local address, as for the source of an outgoing packet. It is
-    used only if the local addresses are unknown.
+    Set ``is_own`` if the packet's direction implies a local address, as for the source of an outgoing packet. This flag
+    matters only if the host's local addresses are unknown.
     """
     is_local = address in packet.local_addresses or address.startswith("127.") or address == "::1"
     is_local = is_local or (is_own and not packet.local_addresses)
@@ -56,10 +56,10 @@ def _address_type(packet: FirewallPacket, address: str, *, is_own: bool) -> Pack
 
 
 def interface(packet: FirewallPacket, name: str) -> PacketFact:
-    """Returns the value that a firewall rule's interface condition is compared with: ``name``, unless that is empty.
+    """Returns a packet's interface, in the form that is compared with a firewall rule's interface condition.
 
-    If the name is unknown, the result only says whether the interface can be ``lo``. It cannot, unless both the
-    packet's source and its destination are local.
+    Normally this is just ``name``. An empty ``name`` means that the interface is unknown. The result then says only
+    whether the interface is ``lo``: ``None`` (maybe) if the packet stays on its host, otherwise ``False``.
     """
     stays = packet.source == packet.destination or {packet.source, packet.destination} <= packet.local_addresses
     return name or {"lo": None if stays else False}

@@ -44,10 +44,13 @@ class FollowedPacket:
 
 
 async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | None:
-    """Sends the test packet that ``plan`` describes, and captures it along its path. Never raises ``BackendError``.
+    """Sends a test packet and captures it along its path, to find out where it gets lost.
 
-    Returns ``None`` if the packet got a reply (unless ``plan.attempts`` is 0), or could not be sent or captured at the
-    client.
+    Returns ``None`` if every attempt got a reply, since there is then no loss to explain. If ``plan.attempts`` is 0,
+    the packet is sent once, and its path is returned even if it got a reply.
+
+    Also returns ``None`` if the packet could not be sent, or could not be captured at the client. Never raises
+    ``BackendError``.
     """
     followed = await _follow(probes, plan)
     if followed is not None and _missed_arp(followed):
@@ -56,10 +59,13 @@ async def follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | No
 
 
 def _missed_arp(followed: FollowedPacket) -> bool:
-    """Returns whether a test packet is stuck waiting for ARP, but the capture may have missed the ARP request.
+    """Returns whether a test packet's capture may have missed an ARP request, and should be repeated for longer.
 
-    This is so if the next hop is in a namespace where packets were captured, and no ARP request for it was seen outside
-    the sender's namespace. The caller then repeats the test with a longer capture.
+    All of these must be true:
+
+    - The packet is stuck, because ARP has not resolved its next hop.
+    - The next hop is in a network namespace where packets were captured.
+    - No ARP request for the next hop was seen outside the sender's namespace.
     """
     journey, legs = followed.journey, filter(None, (followed.request, followed.reply))
     for last in ((leg.tunnel or leg.transits)[-1] for leg in legs):
@@ -118,9 +124,10 @@ async def _follow(probes: NodeProbePool, plan: FollowPlan) -> FollowedPacket | N
 
 
 def _unwatched(journey: Journey, last: Transit) -> PathNamespace | None:
-    """Returns the network namespace of the container that a test packet was heading for, if no capture ran in it.
+    """Returns the network namespace that a test packet was heading for, if no packets were captured there.
 
-    This happens if NAT or a route sends the packet to an unexpected container. Otherwise returns ``None``.
+    This happens when NAT or a route sends the packet to an unexpected container. Returns ``None`` if the destination
+    was captured, or is not a container on the node where the packet was last seen.
     """
     space, address = last.namespace, last.destination
     name = journey.plan.held.get(space.node_id, {}).get(address)

@@ -1,4 +1,4 @@
-"""Sorts the captures of a test packet into a path, and works out how the interfaces on that path are connected."""
+"""Reconstructs a test packet's path from packet captures, and works out how the interfaces on it are connected."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ class PathNamespace:
         return self.at.startswith(("lb_", "ingress_"))
 
     def command(self, command: str) -> str:
-        """Wraps a shell command, so that it runs in this namespace when it is run on the node."""
+        """Wraps a shell command in ``nsenter``, so that it runs in this network namespace.
+
+        The result must be run on this namespace's node. For the host namespace, the command is returned unchanged.
+        """
         if not self.at or not command:
             return command
         if self.is_balancer or len(self.at) == _SANDBOX_NAME:
@@ -112,7 +115,7 @@ class PathStep(NamedTuple):
 
     @property
     def is_stray(self) -> bool:
-        """True if a bridge flooded the frame to a container that it is not meant for."""
+        """True if the frame reached this container only because a bridge flooded it to all ports."""
         return self.seen.foreign and not self.link.details.master and bool(self.namespace.at)
 
     def __str__(self) -> str:
@@ -183,15 +186,16 @@ class Journey:
         return next((one for one in same if one.details.index == port.details.master), None)
 
     def vxlan(self, link: PathLink) -> PathLink | None:
-        """Returns the VXLAN device of the overlay that the interface ``link`` is connected to."""
+        """Returns the VXLAN device of the overlay network that the given interface is connected to."""
         peer = self.peer(link)
         same = (one for one in self.links if peer is not None and peer.namespace.at and one.namespace == peer.namespace)
         return next((one for one in same if one.details.kind == "vxlan"), None)
 
     def owner(self, address: str, sender: PathLink) -> PathLink | None:
-        """Returns the interface with the IP ``address`` that the interface ``sender`` would reach, if it is known.
+        """Returns the interface that would receive a packet sent from ``sender`` to ``address``; ``None`` if unknown.
 
-        Docker's bridge networks use the same addresses on every node, so those on other nodes are ignored.
+        Docker's bridge networks use the same addresses on every node. Interfaces on another node's bridge networks are
+        therefore ignored.
         """
         owners = [one for one in self.links if one.details.has_address(address) and one != sender]
         rightful = self.plan.servers.get(address, sender.namespace.node_id)
@@ -206,7 +210,7 @@ class Journey:
         return not bridge.namespace.at and DOCKER_BRIDGE.fullmatch(bridge.details.name) is not None
 
     def segment(self, sender: PathLink, receiver: PathLink | None) -> list[PathLink]:
-        """Returns the interfaces that a frame from ``sender`` to ``receiver`` has to cross, where known."""
+        """Returns the interfaces that a frame crosses from ``sender`` to ``receiver``, omitting unknown ones."""
 
         def side(end: PathLink | None) -> list[PathLink | None]:
             peer = self.peer(end) if end is not None else None
@@ -227,10 +231,11 @@ class Journey:
 
 
 def _in_order(steps: Iterable[PathStep], node_id: str) -> tuple[PathStep, ...]:
-    """Sorts the captures of a packet along its path, starting on the node ``node_id``.
+    """Sorts the captures of a packet into the order of its path. The path starts on the node with the given ID.
 
-    The clocks of different nodes cannot be compared, so captures are sorted by decreasing TTL. Among those with the
-    same TTL, captures on the node where the packet was last seen come first. Timestamps are used only within a node.
+    Captures are sorted by decreasing TTL, because the clocks of different nodes cannot be compared. If captures on
+    several nodes have the same TTL, the node of the preceding capture comes first. Within one node, captures with the
+    same TTL are sorted by time.
     """
     ordered: list[PathStep] = []
     for _, group in groupby(sorted(steps, key=lambda one: -one.seen.ttl), lambda one: one.seen.ttl):

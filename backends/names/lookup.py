@@ -25,13 +25,11 @@ _BATCH_SIZE = 50
 
 @dataclass(frozen=True, slots=True)
 class Sibling:
-    """The result of repeating a container's DNS lookups in another replica of the same service.
-
-    ``differs`` lists the names that resolve differently in that replica.
-    """
+    """The result of repeating a container's DNS lookups in another replica of the same service."""
 
     endpoint: TraceEndpoint
     differs: tuple[str, ...] = ()
+    """The DNS names that resolve differently in this replica than in the first container."""
     problem: str = ""
 
 
@@ -51,9 +49,10 @@ class DnsReport:
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Returns the service or standalone container that ``key`` belongs to, and the containers to run DNS lookups in.
+    """Returns the containers in which to run DNS lookups for a service, task or container.
 
-    For a service, these are its running replicas, up to ``MAX_REPLICAS``.
+    The result is (owner, containers). The owner is the service or standalone container that ``key`` belongs to. For a
+    service, the containers are its running replicas, up to ``MAX_REPLICAS``.
     """
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
@@ -80,9 +79,9 @@ def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
 
 
 async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
-    """Looks up, from inside a service, task or container (``key``), every DNS name that should resolve there.
+    """Looks up every DNS name that should resolve inside a service, task or container.
 
-    Never raises ``BackendError``.
+    The lookups run inside the containers themselves. Never raises ``BackendError``.
     """
     started, snapshot = time.monotonic(), cluster.snapshot
     end, endpoints = replicas_of(snapshot, key)

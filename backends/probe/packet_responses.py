@@ -65,7 +65,10 @@ class Qdisc(Value, frozen=True, kw_only=True):
 
 
 class NamespaceCapture(Value, frozen=True, kw_only=True):
-    """The packets captured in one network namespace, and its interfaces, counters and settings afterwards."""
+    """The packets captured in one network namespace.
+
+    Also has the namespace's interfaces, counters and settings, which are read when the capture ends.
+    """
 
     sightings: tuple[PacketSighting, ...] = ()
     links: tuple[LinkDetails, ...] = ()
@@ -83,10 +86,10 @@ class FollowResult(Value, frozen=True, kw_only=True):
 
 
 class SentPacket(Value, frozen=True, kw_only=True):
-    """The result of sending a test packet, repeatedly if necessary, until an attempt fails.
+    """The result of sending a test packet. The packet may be sent several times; sending stops at the first failure.
 
-    ``mark`` identifies the last attempt: it is the source port, or a ping's identifier. It is 0 if the caller was
-    looking for a failure and every attempt succeeded.
+    ``mark`` is the source port or ping identifier of the failed attempt, or 0 if no attempt failed. If the request had
+    ``attempts=0``, the packet is sent once, and ``mark`` is set even on success.
     """
 
     mark: int = 0

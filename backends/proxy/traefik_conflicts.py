@@ -16,10 +16,13 @@ Definition = tuple[str, str]
 def conflicts(
     source: LabelSource, definers: Mapping[str, Mapping[str, Sequence[LabelSource]]]
 ) -> dict[Definition, tuple[RouteProblem]]:
-    """Finds the Traefik routers, services and middlewares in ``source`` whose names another service also defines.
+    """Finds name conflicts between the Traefik labels of one swarm service (``source``) and those of the others.
 
-    Traefik ignores definitions that have the same name but differ. It merges services that differ only in their
-    servers. Each returned problem has the same fix, which renames all conflicting definitions in ``source``.
+    If two routers, Traefik services or middlewares have the same name but different options, Traefik ignores both. If
+    two Traefik services differ only in their servers, Traefik merges them.
+
+    ``definers[kind][name]`` gives the swarm services that define a name. All returned problems have the same fix, which
+    renames every conflicting definition in ``source``.
     """
     rivals: dict[Definition, LabelSource] = {}
     for kind in ("routers", "services", "middlewares") if not source.problems else ():
@@ -44,9 +47,10 @@ def conflicts(
 
 
 def _differ(a: LabelSource, b: LabelSource, kind: str, name: str) -> bool:
-    """Returns whether two services' labels define the Traefik router, service or middleware ``name`` differently.
+    """Returns whether two swarm services have different labels for the same Traefik router, service or middleware.
 
-    Server options, case, whitespace and probable default values are ignored.
+    The comparison ignores case, whitespace and the ``loadbalancer.server.*`` options. It also ignores options that are
+    empty, ``0`` or ``false``, since these values are usually the defaults.
     """
 
     def essence(source: LabelSource) -> dict[str, str]:
@@ -66,9 +70,10 @@ def _differ(a: LabelSource, b: LabelSource, kind: str, name: str) -> bool:
 
 
 def _are_unrelated(a: LabelSource, b: LabelSource, service: str) -> bool:
-    """Returns whether two swarm services that define the same Traefik ``service`` seem to be different applications.
+    """Returns whether two swarm services that define the same Traefik service seem to be different applications.
 
-    They are if both route to it, but have no router rule in common. Two versions of one application would share a rule.
+    This is assumed if both have routers for that Traefik service, but have no router rule in common. Two versions of
+    one application would share a rule.
     """
     rules = [
         {one.get("rule") for one in source.routers.values() if one.get("service", service).partition("@")[0] == service}
@@ -78,9 +83,10 @@ def _are_unrelated(a: LabelSource, b: LabelSource, service: str) -> bool:
 
 
 def _renaming(source: LabelSource, definitions: Collection[Definition]) -> str:
-    """Returns the command that makes conflicting Traefik names unique, by appending the swarm service's name to them.
+    """Returns a command that fixes a swarm service's conflicting Traefik names by renaming them.
 
-    It also updates the references to these names in the service's own router labels.
+    Each name in ``definitions`` gets the swarm service's name as a suffix. References in the service's own router
+    labels are updated to match.
     """
 
     def renamed(kind: str, reference: str) -> str:

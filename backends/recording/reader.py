@@ -36,14 +36,17 @@ _MAX_RESULT = 256 << 20
 
 
 def open_recording(path: Path) -> RecordedHistory:
-    """Opens a recording read-only. The result may be used from any thread. Raises ``RecordingError``."""
+    """Opens a recording of a cluster's history, read-only. The result may be used from any thread.
+
+    Raises ``RecordingError`` if the file is not a readable recording.
+    """
     return RecordingReader(Database.for_reading(path))
 
 
 def open_recording_of(state_folder: Path, snapshot: Snapshot) -> RecordedHistory | None:
-    """Opens the recording of the cluster that ``snapshot`` describes; ``None`` if none exists.
+    """Opens the recorded history of the cluster that ``snapshot`` describes.
 
-    Raises ``RecordingError``.
+    Returns ``None`` if the cluster has no recording. Raises ``RecordingError`` if the recording cannot be read.
     """
     path = recording_path(state_folder, snapshot)
     return open_recording(path) if os.path.exists(path) else None
@@ -168,10 +171,12 @@ class RecordingReader:
     def _entries(
         self, stream: str, since: int, until: int, current: Mapping[bytes, bytes]
     ) -> Iterator[tuple[int, bytes, bytes]]:
-        """Yields (time, key, value) for the recorded versions of one type of object, in time order.
+        """Yields (time, key, value) for each recorded version of an object, in time order.
 
-        ``current`` holds the objects that the caller has seen so far. If one of them is missing from a key frame (a
-        full copy of the state), an entry with the value ``REMOVED`` is yielded for it.
+        ``stream`` selects the type of object, such as ``tasks``.
+
+        A recording contains periodic full copies of the state. If an object in the ``current`` mapping is missing from
+        such a copy, it is yielded with the value ``REMOVED``.
         """
         for start, chunk in periods(self._database, stream, since, until):
             entries = sorted(zip(chunk.times, chunk.keys, chunk.values, strict=True), key=itemgetter(0))
@@ -196,9 +201,7 @@ class RecordingReader:
         return ()
 
     def _samples_before(self, time: int) -> Mapping[str, Sequence[StoredSample]]:
-        """Returns the metrics samples recorded shortly before ``time``, by node ID. See ``_valid_period`` for the
-        range.
-        """
+        """Returns the metrics samples that are recent enough to show at ``time``, by node ID."""
         since, until = self._valid_period(time)
         query = "SELECT id, first, last FROM chunks WHERE stream = ? AND last >= ? AND first <= ? ORDER BY last, id"
         rows = self._database.times(query, values.METRICS, since, until)
@@ -243,7 +246,8 @@ def _node_load(sample: StoredSample) -> Load | None:
 def stored_state(database: Database, stream: str, key_frame: int, time: int) -> dict[bytes, bytes]:
     """Returns the encoded objects of one type, such as ``tasks``, as they were at ``time``.
 
-    ``key_frame`` is the time of the last full copy of the state at or before ``time``. Later changes are applied to it.
+    Reading starts at ``key_frame``. This must be the timestamp of the last full copy of the state at or before
+    ``time``.
     """
     state: dict[bytes, bytes] = {}
     for chunk in database.chunks(stream, key_frame, time):
@@ -252,10 +256,13 @@ def stored_state(database: Database, stream: str, key_frame: int, time: int) -> 
 
 
 def periods(database: Database, stream: str, since: int, until: int) -> Iterator[tuple[int, Chunk]]:
-    """Yields (start time, entries) for each interval between two key frames (full copies of the state).
+    """Splits a recording into intervals, and yields (start time, entries) for each.
 
-    The entries are all objects of type ``stream`` at the start time, followed by their changes. The first interval is
-    trimmed to start at ``since``.
+    Each interval starts at a key frame, which is a full copy of the state. The first interval is trimmed to start at
+    ``since``.
+
+    The entries begin with all objects that exist at the start time. The changes during the interval follow. ``stream``
+    selects the type of object, such as ``tasks``.
     """
     key_frames = database.key_frames(since, until)
     for key_frame, following in zip(key_frames, [*key_frames[1:], until + 1], strict=False):

@@ -61,7 +61,8 @@ class LoginRecord:
 class _DeferredKeyPair(SSHKeyPair):
     """An SSH key pair whose private key is not needed until the server has accepted the public key.
 
-    Only then does asyncssh call ``sign(data, algorithm)``, so the user is never asked for a rejected key's passphrase.
+    asyncssh calls the ``sign(data, algorithm)`` callback only for an accepted key. The user is therefore never asked
+    for the passphrase of a key that the server rejects.
     """
 
     _key_type = "local"
@@ -138,9 +139,9 @@ class KeyOffers:
         return pairs
 
     def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
-        """Patches an SSH key so that logging in with it records ``label`` as the login method.
+        """Patches an SSH key pair to record ``label`` as the login method when the key signs something.
 
-        It hooks into signing, which happens only after the server has accepted the key.
+        A key is asked to sign only after the server has accepted it, so this shows which key was used.
         """
         sign = pair.sign_async  # type: ignore[attr-defined]
 

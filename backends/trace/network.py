@@ -118,10 +118,10 @@ def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
-    """Returns a shell command that attaches the service or container ``end`` to one of ``networks``.
+    """Returns a shell command that attaches a service or container to one of ``networks``.
 
     The result is (command, name of the node to run it on). The node name is empty for a service. Both strings are empty
-    if ``end`` cannot join any of the networks.
+    if the service or container cannot join any of the networks.
     """
     for network in networks:
         if end.service is not None and network.is_swarm:
@@ -147,7 +147,7 @@ def without_subnet(pair: Pair) -> NetworkFault | None:
 
 
 def _routed_interface(pair: Pair) -> bool:
-    """Returns whether the source container is on a macvlan or ipvlan network itself."""
+    """Returns whether the source container of a connectivity test has a macvlan or ipvlan interface."""
     inside = pair.view.containers.get(pair.a.id)
     return inside is not None and any(one.kind in LAN_DRIVERS for one in inside.interfaces)
 
@@ -159,7 +159,11 @@ def macvlan_host(pair: Pair, network: Network) -> HopOutcome:
 
 
 def _from_node(pair: Pair) -> HopOutcome:
-    """Returns the failure to report when a node cannot reach a container because they share no network."""
+    """Checks whether traffic from a node can reach a container that shares no Docker network with the source.
+
+    The check passes only if the container is on another node and has a macvlan or ipvlan address. Otherwise the result
+    is a failure that explains why the container is unreachable.
+    """
     routed = any(one.driver in LAN_DRIVERS for one in pair.target.networks)
     if routed and pair.cross_node:
         return passed(NETWORK, f"{pair.target.name} has an address on the physical network")

@@ -73,10 +73,12 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         takeover: Takeover | None = None,
         at: str = "",
     ) -> None:
-        """Creates the app, showing the cluster connection ``session``.
+        """Creates the app.
 
-        ``other_contexts`` are Docker contexts to connect to in the background. ``problems`` are configuration warnings
-        to show at startup. ``at`` is a past time at which to show the cluster's recording, as the user typed it.
+        - ``session``: the connection to the cluster that is shown first.
+        - ``other_contexts``: Docker contexts to connect to in the background.
+        - ``problems``: configuration warnings to show at startup.
+        - ``at``: a past time, not yet parsed. If given, the app shows the cluster's recorded state at that time.
         """
         self.appearance = appearance or Appearance()
         super().__init__(ansi_color=self.appearance.choice.ansi)
@@ -111,7 +113,7 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         return ()
 
     async def on_event(self, event: Event) -> None:
-        """Routes key and paste events straight to the main screen; during startup, queues them until it is ready."""
+        """Sends key and paste events straight to the main screen. During startup, these events are queued instead."""
         typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
         if isinstance(event, MouseEvent) and self._takeover is not None:
             return  # during startup, a click would overtake the queued keys and hit rows that were not on screen

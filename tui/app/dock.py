@@ -66,10 +66,12 @@ class Tab:
 
 
 class Dock:
-    """A tabbed panel of shells and logs below or beside the main page. Shows the most recently selected tabs that fit.
+    """A tabbed panel of shells and logs, below or beside the main page.
 
-    The tabs' widgets have the same parent as the main page. A page can therefore move into the dock without being
-    mounted again, and a log that it shows keeps streaming.
+    It shows as many tabs as fit, preferring the most recently selected ones.
+
+    The tabs' widgets have the same parent widget as the main page. A page can therefore move into this panel without
+    being mounted again, which would interrupt a streaming log.
     """
 
     def __init__(self, workspace: Workspace) -> None:
@@ -148,7 +150,10 @@ class Dock:
     # Tabs
 
     def open(self, location: Location, *, follows: bool = False) -> Tab:
-        """Shows a view in a new tab, or in the tab that already shows it."""
+        """Shows a view, such as a log, in a new tab. If a tab already shows that view, selects that tab instead.
+
+        If ``follows`` is true, the tab always shows the log of the row that is selected in the main list.
+        """
         tab = next((one for one in self.tabs if one.follows == follows and _shows(one, location)), None)
         if tab is None:
             tab = self.add(make_page(location, self._host.table_of), follows=follows)
@@ -163,7 +168,10 @@ class Dock:
         self.arrange()
 
     def add(self, page: Page, *, follows: bool = False) -> Tab:
-        """Adds a tab for ``page``. The caller must then call ``select`` to show it."""
+        """Adds a tab for ``page``. The caller must then call ``select`` to show it.
+
+        If ``follows`` is true, the tab always shows the log of the row that is selected in the main list.
+        """
         tab = Tab(page, follows)
         page.name_tab(self._workspace.ctx)
         self.tabs.append(tab)
@@ -195,10 +203,11 @@ class Dock:
         self.arrange()
 
     def ask_to_close(self, tab: Tab, asker: Workspace | None = None) -> None:
-        """Closes a tab. Asks first if that would end a shell's command, or remove the temporary service that it runs
-        in.
+        """Closes a tab, after asking for confirmation if the tab has a shell that is still in use.
 
-        The confirmation appears in ``asker``, the cluster on screen, which defaults to the tab's own cluster.
+        Closing such a tab ends the shell's command, or removes the temporary service that was created for the shell.
+
+        If another cluster is on screen, pass its workspace as ``asker``, so that the question appears there.
         """
         shell = tab.terminal.shell if tab.terminal is not None else None
         if shell is None or not shell.is_in_use:
@@ -246,10 +255,10 @@ class Dock:
         self._set_focus(Focus.PANE)
 
     def shell_failed(self) -> None:
-        """Focuses the pane of an exited shell again, after a new shell failed to open in that pane.
+        """Called when a new shell failed to open in the pane of an exited shell. Gives that pane the focus again.
 
-        The user may already be typing for the new shell. The pane discards those keys, so that they do not act as
-        shortcuts.
+        The user may already be typing for the new shell. The focused pane discards those keys, so they cannot trigger
+        the app's shortcuts.
         """
         if self.in_menu and self._has_ended(self.current):
             self.enter(self.current)
@@ -318,11 +327,10 @@ class Dock:
     # Keys
 
     def menu_key(self, event: events.Key) -> None:
-        """Handles a key pressed after the prefix key (as in tmux), which normally runs a command such as zoom or close
-        tab.
+        """Handles the key that follows the tmux-style prefix key (``ctrl+]`` by default).
 
-        Of the app's other shortcuts, only global ones such as help and quit work here; none that acts on a selected
-        object does.
+        The key normally runs a pane command, such as zoom or close tab. Global shortcuts, such as help and quit, also
+        work. Shortcuts that act on a selected object do not.
         """
         workspace, keymap = self._workspace, self._workspace.keymap
         if (action := keymap.mode_keys.find(event.key, ("dock",))) is not None:
@@ -435,7 +443,10 @@ class Dock:
         self.arrange()
 
     def footer(self, width: int) -> Line:
-        """Returns the footer's key hints while a shell has the focus, or after the user has pressed the prefix key."""
+        """Returns the footer's key hints for the shell and log panes.
+
+        They are shown while a shell has the focus, and after the tmux-style prefix key (``ctrl+]`` by default).
+        """
         workspace, keymap = self._workspace, self._workspace.keymap
         if (terminal := self.typed_into) is not None:
             ended = terminal.shell.end is not None
@@ -464,7 +475,7 @@ class Dock:
 
     @property
     def _space(self) -> tuple[int, int]:
-        """The (columns, rows) that the main page and the shell and log panes share."""
+        """The (columns, rows) available for the main page together with the shell and log panes."""
         width, height = self._workspace.size
         return width, max(0, height - 1 - (0 if self._fills_screen else 1 + self._workspace.pane_layout.tabs))
 
@@ -519,10 +530,9 @@ class Dock:
         workspace.watch_soon()
 
     def _prefix_presses(self, tab: Tab) -> int | None:
-        """Returns how many times the user must press the prefix key before a command such as "close" applies to
-        ``tab``.
+        """Returns how many presses of the tmux-style prefix key must precede a pane command, such as "close".
 
-        Returns ``None`` if ``tab`` is not the selected tab, since such commands only act on that one.
+        Returns ``None`` if ``tab`` is not the selected tab, since pane commands act only on the selected tab.
         """
         return {Focus.MENU: 0, Focus.PANE: 1, Focus.PAGE: 2}[self.focus] if tab is self.current else None
 
@@ -595,9 +605,9 @@ class Dock:
             self._follow_timer = self._host.set_timer(FOLLOW_DELAY, self._follow)
 
     def _follow(self) -> None:
-        """Switches the log tab that follows the selection to the row now selected in the main list.
+        """Shows the log of the row that is selected in the main list, if a tab is set to follow the selection.
 
-        If that row has no log, the tab keeps showing the previous one.
+        If that row has no log, the tab keeps showing the previous log.
         """
         main, tab = self._host.page, next((tab for tab in self.tabs if tab.follows and tab.page.ready), None)
         key = next(iter(main.targets), None) if main.ready and not main.marked else None

@@ -35,10 +35,11 @@ def quiet(text: str) -> Line:
 
 
 def free_hint(name: str, if_empty: str = "", if_valid: str = "free") -> FieldHint:
-    """Returns a function that builds the hint beside the form field ``name``, whose value must not be in use already.
+    """Returns a function that builds the hint beside a form field whose value must be unique, such as a name.
 
-    The hint is ``if_valid`` with a check mark (``✓ free``) if the value is valid, or ``if_empty`` if the field is
-    empty.
+    - ``name``: the field.
+    - ``if_empty``: the text to show while the field is empty.
+    - ``if_valid``: the text to show after a check mark if the value is valid, as in ``✓ free``.
     """
 
     def hint(view: FormView) -> Line | None:
@@ -55,7 +56,10 @@ def and_more(total: int, shown: int) -> list[Line]:
 
 
 def restarts(tasks: int, how: str) -> Line:
-    """Returns the warning beside a form's submit button, such as ``▲ 3 tasks restart, one at a time``."""
+    """Returns a warning that submitting a form will restart tasks, such as ``▲ 3 tasks restart, one at a time``.
+
+    ``how`` is the optional text after the comma.
+    """
     return line(alert(f"{plural(tasks, 'task')} restart{'s' if tasks == 1 else ''}"), quiet(how and f", {how}"))
 
 

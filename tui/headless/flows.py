@@ -32,7 +32,7 @@ _NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Prints the traffic flows between clients and servers, busiest first, and returns the exit code.
 
-    Raises ``BackendError`` and ``UsageError``.
+    Raises ``UsageError`` for invalid arguments, and ``BackendError`` if the cluster cannot be read.
     """
     cluster = connection.cluster
     if len(args.positionals) > 1:

@@ -35,15 +35,15 @@ class PromptQueue(Protocol):
     def is_free(self) -> bool:
         """Whether a dialog can open now without interrupting the user.
 
-        True if the user is not typing, and is still on the page from which the current asyncio task was started (see
+        False if the user is typing. Also false if the user has left the page that started the current asyncio task (see
         ``set_origin``).
         """
 
     def set_origin(self) -> None:
-        """Records the page that is now on screen as the page that the current asyncio task belongs to.
+        """Associates the current asyncio task with the page that is now on screen.
 
-        Dialogs from that task open immediately while the user stays on this page. After the user leaves the page, they
-        are queued instead.
+        The task's dialogs open immediately while the user stays on this page. After the user leaves the page, the
+        dialogs are queued instead.
         """
 
     def offer(self, question: Dialog) -> None:
@@ -54,14 +54,15 @@ class PromptQueue(Protocol):
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Dialog]) -> bool:
         """Shows or queues a yes/no dialog, waits for the user's answer, and returns ``True`` for yes.
 
-        ``question`` builds the dialog from the callback that receives the answer, as in ``lambda on_answer:
-        SomeDialog(on_answer)``.
+        ``question`` is a function that creates the dialog. Its argument is a callback, which the dialog must call with
+        the answer.
         """
 
     def reopen(self, text: str, refused: str) -> None:
-        """Reopens the ``:`` command line with the rejected command ``text`` and the error message ``refused``.
+        """Reopens the ``:`` command line after a command was rejected, so that the user can correct it.
 
-        If the user is already doing something else, shows only the error message.
+        ``text`` is the command, and ``refused`` is the error message. If the user is already doing something else, only
+        the error message is shown.
         """
 
     async def reach(
@@ -75,18 +76,18 @@ class PromptQueue(Protocol):
     ) -> bool:
         """Connects to the nodes that an action needs, and waits for the connections.
 
-        If SSH cannot reach a node, asks the user whether to use dnet-tui's relay service, a temporary swarm service
-        that gives access to nodes without SSH. Raises ``BackendError`` if that service fails.
+        If SSH cannot reach a node, asks the user whether to use dnet-tui's relay service instead. This is a temporary
+        swarm service that gives access to the nodes. Raises ``BackendError`` if that service fails.
 
         Returns ``False`` if the user cancels. ``True`` means that the action may proceed, but some nodes may still be
         unconnected.
 
-        - ``optional``: the action also works with fewer nodes. It proceeds even if the user declines or the relay
-          service fails, and the user is asked only once.
-        - ``host``: the action needs only a shell on the node, not its Docker engine.
-        - ``patient``: if false, waits only briefly for the first connection attempt before proceeding.
-        - ``changes``: the action modifies something, so declining cancels it even if it is ``optional``. If the user
-          then repeats the action, it proceeds.
+        - ``optional``: true if the action also works with fewer nodes. The action then proceeds even if the user
+          declines or the relay service fails. A user who has declined is not asked again.
+        - ``host``: true if the action needs only a shell on the node, not the node's Docker engine.
+        - ``patient``: if false, the wait for the first connection attempt is short.
+        - ``changes``: true if the action modifies something. Declining then cancels even an optional action. If the
+          user starts that action again, it proceeds without the missing nodes.
         """
 
     def expect_login(self, node_id: str) -> None:
@@ -95,7 +96,10 @@ class PromptQueue(Protocol):
         """
 
     def done(self, node_id: str) -> None:
-        """Undoes ``expect_login``: the node's SSH prompts are queued again instead of opening immediately."""
+        """Ends the effect of ``expect_login`` for a node.
+
+        From now on, the node's SSH prompts are queued, so that they do not interrupt the user.
+        """
 
 
 class PageUi(Protocol):
@@ -146,8 +150,9 @@ class PageUi(Protocol):
         """Hides a dialog or inline prompt, if it is shown."""
 
     def start_task(self, work: Coroutine[Any, Any, None], what: str = "task") -> asyncio.Task[None]:
-        """Runs the coroutine ``work`` as a background task, and shows its errors to the user. The task is cancelled
-        when the user closes the cluster.
+        """Runs a coroutine as a background task, and shows any error that it raises to the user.
+
+        ``what`` is the task's name in the error message. The task is cancelled when the user closes the cluster.
         """
 
     def cursor_moved(self) -> None: ...

@@ -44,7 +44,10 @@ class EditorError(Exception):
 
 class Suspendable(Protocol):
     def suspended(self) -> contextlib.AbstractContextManager[None]:
-        """Gives the terminal to another program during the ``with`` block. Raises ``SuspendNotSupported``."""
+        """Gives the terminal to another program during the ``with`` block.
+
+        Raises ``SuspendNotSupported`` if Textual cannot suspend the app in this environment.
+        """
 
 
 def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = False) -> tuple[str, ...]:
@@ -146,7 +149,7 @@ def _without_interrupts() -> Iterator[None]:
 def _folder(*, secret: bool) -> Iterator[Path]:
     """Creates a private temporary directory and removes it afterwards.
 
-    With ``secret``, its files are overwritten with zeros before they are removed.
+    If ``secret`` is true, the directory is on tmpfs, and its files are overwritten with zeros before removal.
     """
     folder = Path(tempfile.mkdtemp(prefix="dnet-tui-", dir=tmpfs_directory() if secret else None))
     try:

@@ -1,4 +1,4 @@
-"""Lays out items on one row, dropping them by priority if they do not fit."""
+"""Lays out the text items of a one-line bar, such as the header. Items that do not fit are dropped by priority."""
 
 from __future__ import annotations
 

@@ -66,7 +66,7 @@ def _default_painter() -> Painter:
 def painter_of(widget: Widget) -> Painter:
     """Returns the app's ``Painter``, which converts styled lines to Textual's format in the current theme.
 
-    If the widget's app has none, returns a default one with the dark theme.
+    If the widget's app has no painter, returns a default painter with the dark theme.
     """
     painter = getattr(widget.app, "painter", None)
     return painter if isinstance(painter, Painter) else _default_painter()

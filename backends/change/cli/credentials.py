@@ -51,9 +51,10 @@ def registry_auth(image: str) -> str:
 
 
 def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None]:
-    """Reads the credentials for the registry ``server`` from the ``DOCKER_AUTH_CONFIG`` variable.
+    """Reads a registry's credentials from the ``DOCKER_AUTH_CONFIG`` environment variable.
 
-    Returns (credentials, error). Since docker 28.3, this variable overrides ``config.json``.
+    Returns (credentials, error). The error is ``None`` unless the variable is malformed. Since docker 28.3, this
+    variable overrides ``config.json``.
     """
     text = os.environ.get("DOCKER_AUTH_CONFIG", "")
     try:
@@ -69,9 +70,9 @@ def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None
 
 
 def _from_file(config: docker_config.DockerConfig, server: str) -> Mapping[str, str]:
-    """Returns the credentials for the registry ``server`` from the ``auths`` section of docker's config.
+    """Returns a registry's credentials from the ``auths`` section of docker's ``config.json``.
 
-    Old docker versions wrote the keys of ``auths`` as URLs, so these are matched by their host.
+    Old docker versions used URLs as the keys of that section. A URL matches if its host equals ``server``.
     """
     named = server if server in config.auths else next((key for key in config.auths if _host(key) == server), "")
     entry = config.auths.get(named, {})

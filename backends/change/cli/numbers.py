@@ -57,7 +57,8 @@ def parse_bool(text: str) -> bool:
 def parse_uint(text: str, bits: int = 64, based: bool = True) -> int:
     """Parses an unsigned integer like Go's ``strconv.ParseUint``.
 
-    With ``based``, it also accepts underscores and the prefixes ``0x``, ``0o`` and ``0b``, as Go does for base 0.
+    If ``based`` is true, underscores and base prefixes such as ``0x`` are allowed. Otherwise the number must be
+    decimal.
     """
     value = _integer(text, based)
     if value is None:
@@ -68,9 +69,10 @@ def parse_uint(text: str, bits: int = 64, based: bool = True) -> int:
 
 
 def parse_int(text: str, based: bool = True) -> int:
-    """Parses a 64-bit integer like Go's ``strconv.ParseInt``. Raises ``BadValue``.
+    """Parses a 64-bit integer like Go's ``strconv.ParseInt``. Raises ``BadValue`` for invalid input.
 
-    With ``based``, a prefix such as ``0x`` selects the base. Otherwise the number is decimal.
+    If ``based`` is true, underscores and base prefixes such as ``0x`` are allowed. Otherwise the number must be
+    decimal.
     """
     value = _signed(text, based)
     if value is None:

@@ -60,12 +60,16 @@ class ModelSection:
         return self.take(key).get(key, default)
 
     def child(self, key: str) -> ModelSection:
-        """Removes the mapping under ``key`` and returns it as a child section, which is empty if the key is missing."""
+        """Returns a ``ModelSection`` for the nested Compose mapping under ``key``, and marks ``key`` as handled.
+
+        If the key is missing, the result is empty.
+        """
         return self._section(self.pop(key), key)
 
     def entries(self, key: str) -> list[ModelSection]:
-        """Removes the list or mapping under ``key``, such as ``ports`` or ``networks``, and returns a child section for
-        each item.
+        """Returns a ``ModelSection`` for each item under a Compose key such as ``ports``, and marks the key as handled.
+
+        The key's value may be a list or a mapping.
         """
         values = self.pop(key, ())
         pairs = values.items() if isinstance(values, dict) else enumerate(values)
@@ -79,8 +83,9 @@ class ModelSection:
         return self.project.locate(*self.path, *keys)
 
     def text(self, *keys: str) -> str:
-        """Returns the scalar at ``keys`` as it appears in the Compose file, with variables substituted; empty if no
-        file sets it.
+        """Returns the original text of a value in the Compose file, after substituting variables.
+
+        ``keys`` is the path from this mapping to the value. The result is empty if no Compose file sets the value.
         """
         places = self.project.locate.places(*self.path, *keys)
         return estimated(text_of(places[0].value), places[0].source.scope.estimates) if places else ""
@@ -90,8 +95,10 @@ class ModelSection:
         return bool(self.project.locate.places(*self.path, key))
 
     def _label(self, key: str) -> str:
-        """Returns how messages refer to ``key``, prefixed with its service or other object: ``web: ports.host_ip``,
-        ``network back: enable_ipv6``.
+        """Returns a Compose key's name for use in messages, such as ``web: ports.host_ip``.
+
+        The part before the colon names the object that has the key. For objects other than services it includes the
+        type, as in ``network back: enable_ipv6``.
         """
         words = [part for part in (*self.path, key) if isinstance(part, str) and part]
         if words[:1] == ["services"] and words[2:3] == ["networks"] and words[4:]:
@@ -102,24 +109,30 @@ class ModelSection:
         return f"{owner}: {'.'.join(words[2:])}" if words[2:] else owner
 
     def note(self, key: str, message: str, *, translated: bool = False, serious: bool = False, label: str = "") -> None:
-        """Records a message for the user about the Compose key ``key``, or about the whole section if it is empty.
+        """Records a message for the user about a key in the Compose file.
 
-        If ``label`` is given, the message shows it instead of the key's path.
+        - ``key``: if empty, the message is about this whole mapping.
+        - ``translated``: true if the key was converted to its Swarm equivalent, false if the key has no effect.
+        - ``serious``: if true, the message is shown as a warning.
+        - ``label``: text to show instead of the key's path.
         """
         name = f"{self._label('').partition(':')[0]}: {label}" if label else self._label(key)
         position = self.position(key) if key else self.position()
         self._log.notes.append(FileNote(name, message, position, translated, serious))
 
     def fail(self, key: str, problem: str, fix: str) -> None:
-        """Adds an error about ``key``, or about the whole section if ``key`` is empty."""
+        """Records an error about a key in the Compose file. If ``key`` is empty, the error is about this whole mapping.
+
+        The error message is the object's name, such as ``service web``, followed by the text in ``problem``.
+        """
         owner = f"{str(self.path[0]).removesuffix('s')} {self.path[1]}"
         position = self.position(key) if key else self.position()
         self._log.errors.append(FlagError(redacted_text(f"{owner} {problem}"), "", suggestion=fix, file=position))
 
     def note_rest(self) -> None:
-        """Adds a "has no effect" note for each Compose key in this section and its children that has not been
-        converted.
+        """Tells the user which keys of this Compose mapping have no effect in Swarm, by recording a note for each.
 
+        These are the keys that are left over after the conversion to a stack file. Nested mappings are included.
         Extension keys (``x-…``) are skipped.
         """
         kind = ".".join(part for part in (*self.path[:1], *self.path[2:]) if isinstance(part, str))

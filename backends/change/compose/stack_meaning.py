@@ -1,7 +1,8 @@
 """Stops ``docker compose config`` from rejecting or altering values that are valid for ``docker stack deploy``.
 
-For example, Compose cuts a ``command`` off at a shell operator. ``escaped`` protects such values before Compose reads
-the file. ``restore`` undoes the escaping in Compose's output, and evens out differences between Compose versions.
+For example, Compose cuts a ``command`` off at a shell operator. The function ``escaped()`` protects such values before
+Compose reads the file. The function ``restore()`` undoes the escaping in Compose's output. It also evens out
+differences between Compose versions.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ _STACK_ONLY = "cgroupns_mode"
 
 
 def escaped(text: str, documents: Sequence[YamlSource]) -> str:
-    """Returns the text of a Compose file, with the values escaped that ``docker compose config`` would reject or alter.
+    """Escapes values in a Compose file's text, so that ``docker compose config`` does not reject or alter them.
 
     Line numbers are preserved, so that Compose's error messages still match the original file.
     """
@@ -89,18 +90,20 @@ def _quoted(text: str) -> str:
 
 
 def unescaped(text: str) -> str:
-    """Removes the prefix ``dnet-tui-verbatim.``, which ``escaped`` added to some names, from Compose's output or
-    messages.
+    """Removes the prefix ``dnet-tui-verbatim.`` from names in the output or messages of ``docker compose config``.
+
+    The function ``escaped()`` adds this prefix to protect names that Compose would reject or alter.
     """
     return text.replace(_MARK, "")
 
 
 def restore(model: dict[str, Any], written: KeyLocator) -> None:
-    """Edits the parsed output of ``docker compose config`` in place, so that it matches how ``docker stack deploy``
-    reads the original files.
+    """Undoes the changes that ``docker compose config`` made to a Compose project, to match ``docker stack deploy``.
 
-    For example, it splits escaped commands into arguments, expands port ranges and restores the order of
-    ``extra_hosts``.
+    ``model`` is Compose's parsed output, and is edited in place. For example, escaped commands are split into
+    arguments, port ranges are expanded, and ``extra_hosts`` gets its original order back.
+
+    The ``written`` argument gives access to the values in the original files.
     """
     for key in [key for key in model if key.startswith("x-")]:
         del model[key]

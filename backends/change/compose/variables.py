@@ -88,7 +88,8 @@ def _uses(source: YamlSource, path: KeyPath, node: yaml.Node) -> Iterator[Variab
 def _marked(text: str) -> str:
     """Replaces each variable in ``text`` with a numbered placeholder: ``v0qx``, ``v1qx`` and so on.
 
-    The caller then redacts secrets in the result. If a placeholder disappears, that variable holds a secret.
+    This is used to find out which variables hold secrets. The caller runs the result through the function that redacts
+    passwords. If a placeholder gets redacted, its variable stands where a secret is expected.
     """
     parts, end = [], 0
     for number, use in enumerate(substitutions(text)):
@@ -106,8 +107,9 @@ def _interpolated(source: YamlSource, node: yaml.Node, shown: str) -> Iterator[V
 
 
 def secret_names(uses: Sequence[VariableUse], sources: ProjectSources) -> set[str]:
-    """Returns the names of the variables whose values end up in a secret such as a password, directly or through
-    another variable.
+    """Returns the names of the Compose variables that hold sensitive values, such as passwords.
+
+    This includes variables that an env file uses to build another sensitive variable.
     """
     names = {inner.name for use in uses if use.is_secret for inner in use.nested()}
     for _, entry in reversed(list(env_entries(list(sources.env_files.values())))):
@@ -150,10 +152,12 @@ class SecretMask:
 def describe_variables(
     uses: Sequence[VariableUse], values: ScopeValues, mask: SecretMask, shell: Mapping[str, str], folder: str
 ) -> tuple[tuple[Variable, ...], list[str]]:
-    """Returns the variables that a Compose project uses, with their values and origins, and warnings about unset
-    variables.
+    """Returns (variables, warnings) for a Compose project.
 
-    ``values`` holds the variables' values as reported by ``docker compose config``.
+    Each variable that the project uses is listed with its value and the origin of that value. The warnings are about
+    variables that are not set.
+
+    The ``values`` argument comes from ``docker compose config``.
     """
     origins = {
         scope: {e.name: f"{_short(file.path, folder)}, line {e.line}" for file, e in env_entries(scope.env_files)}
@@ -185,11 +189,14 @@ def describe_variables(
     return tuple(sorted(variables.values(), key=lambda variable: variable.name)), list(warnings.values())
 
 
-_STRAY_DOLLAR = "a $ in a secret value starts a variable that is not set, and becomes empty"
+_STRAY_DOLLAR = "a $ in a sensitive value is read as an unset variable, so part of the value is lost"
 
 
 def env_file_warnings(messages: str, sources: ProjectSources, mask: SecretMask, folder: str) -> Iterator[str]:
-    """Yields a warning for each line of an env file that uses a variable which Compose reported as not set."""
+    """Yields a warning for each line in the project's env files that uses an unset variable.
+
+    The names of the unset variables are taken from Compose's own warnings, which are passed in ``messages``.
+    """
     unset = set(_UNSET.findall(messages))
     for file, entry in env_entries(list(sources.env_files.values()) if unset else []):
         uses = [] if entry.is_literal else [u for u in substitutions(entry.text) if u.name in unset and not u.operator]

@@ -37,8 +37,9 @@ _UNUSED: Spec = {
 
 
 def path_of(name: str) -> str:
-    """Returns a container's Engine API path, such as ``/containers/web``. A leading slash in ``name``, as in ``docker
-    inspect`` output, is ignored.
+    """Returns a container's Engine API path, such as ``/containers/web``.
+
+    ``name`` may start with a slash, as container names do in the output of ``docker inspect``.
     """
     return f"/containers/{name_segment('container', name.removeprefix('/'))}"
 
@@ -46,10 +47,11 @@ def path_of(name: str) -> str:
 def action_compiler(
     action: str, timeout: float | None = None
 ) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that queues one ``POST /containers/NAME/ACTION`` request for each container in a command such
-    as ``docker stop``.
+    """Returns a function that converts a command such as ``docker stop`` into API requests, without sending them.
 
-    ``timeout`` is how many seconds to wait for the response if the command does not set ``--timeout``.
+    Each container gets one ``POST /containers/NAME/ACTION`` request.
+
+    ``timeout`` is the number of seconds to wait for each response. It applies only if the command has no ``--timeout``.
     """
 
     async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -105,7 +107,7 @@ async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvir
 
 
 def limits(options: OptionSet) -> Spec:
-    """Returns the body of ``POST /containers/ID/update``."""
+    """Converts the flags of ``docker update`` into the body of ``POST /containers/ID/update``."""
     flag_values: dict[str, Any] = {name: values[-1] for name, values in options.parsed(ContainerUpdate.flags).items()}
     body = {field: flag_values.get(name, "" if field.startswith("Cpuset") else 0) for name, field in LIMITS.items()}
     policy, colon, count = str(flag_values.get("restart", "")).partition(":")

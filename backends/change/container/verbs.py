@@ -1,5 +1,6 @@
-"""Registers each ``docker container`` subcommand with the functions that validate it, build its API requests, describe
-its effects and undo it.
+"""Registers the ``docker container`` subcommands.
+
+Each subcommand has functions for validation, for building API requests, for describing effects and for undoing.
 """
 
 from __future__ import annotations

@@ -1,6 +1,4 @@
-"""Describes what each ``docker image`` command will do, such as how much space it frees, and builds the command that
-undoes it.
-"""
+"""Describes the effects of ``docker image`` commands, such as the disk space freed, and builds their undo commands."""
 
 from __future__ import annotations
 
@@ -40,8 +38,9 @@ from backends.state.wording import listing, plural, size
 
 
 def on_node(snapshot: Snapshot) -> str:
-    """Returns a suffix such as ``" on worker-1"`` for a title such as ``Pull nginx``. Returns an empty string unless
-    the swarm has several nodes.
+    """Returns a suffix that names the node on which an image command runs, such as ``" on worker-1"``.
+
+    The suffix is empty unless the swarm has several nodes.
     """
     return f" on {snapshot.node_name(snapshot.node_id)}" if len(snapshot.nodes) > 1 else ""
 

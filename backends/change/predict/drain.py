@@ -167,7 +167,7 @@ class Drain:
         if self.standalone:
             yield "stays", f"{listing(self.standalone)}: standalone, keeps running"
         if self.linked:
-            yield "relay", f"dnet-tui loses access to {listing(self.linked)}: its relay task stops"
+            yield "relay", f"dnet-tui loses access to {listing(self.linked)}: the task it connects through stops"
 
     @property
     def leaves_data(self) -> bool:
@@ -179,7 +179,7 @@ def _gib(size: int) -> str:
 
 
 def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
-    """Predicts what happens to the tasks in the snapshot if ``nodes`` are drained."""
+    """Predicts which tasks move, stop or stay pending if the given nodes are drained."""
     index = relations(snapshot)
     ids = {node.id for node in nodes}
     services = {task.service_id for id in ids for task in index.tasks_on(id)} & snapshot.services.keys()
@@ -205,9 +205,10 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
 
 
 def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:
-    """Returns the overlay networks that would run out of IP addresses when a drain moves the tasks ``moving``.
+    """Returns the names of the overlay networks that would run out of IP addresses during a node drain.
 
-    Each moved task briefly needs two addresses: its replacement gets one before the old one is released.
+    Each task that moves briefly needs two addresses. Its replacement gets an address before the old task's address is
+    released.
     """
     needed = Counter[str]()
     for moved in moving:
@@ -268,7 +269,11 @@ def _displaced_tasks(
 
 
 def _is_failing(tasks: Iterable[Task], live: Sequence[Task], now: float) -> bool:
-    """Returns whether a service had a task fail recently, or has a failed task newer than all its running ones."""
+    """Returns whether any of a service's tasks has failed recently.
+
+    A failed task counts as recent if it was created in the last ``FAILURE_WINDOW`` seconds. It also counts if it is
+    newer than all of the running tasks, which are passed in ``live``.
+    """
     since = min(now - FAILURE_WINDOW, max((task.created or 0.0 for task in live), default=now))
     return any(task.failed and (task.created or 0.0) > since for task in tasks)
 

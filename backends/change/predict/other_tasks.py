@@ -52,8 +52,8 @@ class _Claim:
 
     @property
     def is_scheduled(self) -> bool:
-        """Whether Swarm's scheduler subtracts this task's reserved CPU and memory from the node's capacity when it
-        places other tasks.
+        """Whether Swarm's scheduler takes this task's CPU and memory reservations into account when it places other
+        tasks.
         """
         return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
@@ -61,8 +61,8 @@ class _Claim:
 def affected_services(snapshot: Snapshot) -> list[str]:
     """Returns the IDs of the services whose tasks may reserve CPU, memory or host ports.
 
-    Jobs and services with an unfinished update are always included: they may have tasks from an older spec, which can
-    hold reservations that the current spec does not show.
+    All jobs are included, and so are all services with an unfinished update. Their tasks may come from an older spec,
+    and so may hold reservations that the current spec does not show.
     """
     ids = {
         service.id
@@ -85,11 +85,14 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Predicts a docker command's side effects on other tasks, such as a pending task that starts because memory is
-    freed.
+    """Predicts which tasks a docker command starts or stops as a side effect.
 
-    ``effects`` are the command's direct effects, and ``written`` has the IDs of the nodes whose Swarm node object it
-    changes. ``services`` and ``snapshot.nodes`` must already include the command's changes.
+    For example, a pending task may start because the command frees memory.
+
+    - ``effects``: the command's direct effects.
+    - ``written``: the IDs of the nodes that the command updates, as with ``docker node update``.
+    - ``services`` and ``snapshot.nodes``: the state after the command.
+    - ``several_writes``: whether the command makes its changes in more than one API request.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -123,10 +126,11 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Yields the predicted ``effect`` on a task, followed by a "may stay pending" warning if the task's replacement
-    could be scheduled on an overcommitted node.
+    """Adds a "may stay pending" warning to a predicted effect on a task, where needed.
 
-    ``crowded`` lists the overcommitted nodes: those with more CPU or memory reserved than they have.
+    Yields ``effect`` first. The warning follows if the task's replacement could be scheduled on an overcommitted node.
+    A node is overcommitted if its tasks reserve more CPU or memory than the node has. These nodes are passed in
+    ``crowded``.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -211,9 +215,7 @@ def _reserved(claim: _Claim) -> tuple[int, int]:
 
 
 def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
-    """Returns the reservations among ``claims`` whose tasks Swarm may reject, because ``node`` has too little CPU or
-    memory for them.
-    """
+    """Returns the CPU and memory reservations that do not fit on ``node``. Swarm may reject their tasks."""
     excess = [claim for claim in claims if is_too_small(node, claim.resources)]
     rest = [claim for claim in claims if not is_too_small(node, claim.resources)]
     for resource, size in enumerate((node.nano_cpus, node.memory)):
@@ -224,10 +226,7 @@ def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
 
 
 def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which pending tasks may start because a docker command stops other tasks and frees resources.
-
-    ``effects`` are the command's predicted effects.
-    """
+    """Predicts which pending tasks may start because a docker command stops other tasks and frees resources."""
     ended = {effect.id for effect in effects if effect.kind == "task" and effect.action in _ENDING}
     for service, pending, _ in competitors(ended, snapshot):
         yield PredictedEffect(Action.START, "task", owner=service.name, count=pending, certain=False, note="pending")

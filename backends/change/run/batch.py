@@ -70,7 +70,8 @@ class Batch:
     def record_unsent(self, ending: ChangeStatus) -> None:
         """Adds each of the batch's docker commands to dnet-tui's change log, marked as not sent.
 
-        ``ending`` says why: the user cancelled, or it was a dry run. Raises ``OSError`` if the log cannot be written.
+        The ``ending`` argument gives the reason: a cancellation or a dry run. Raises ``OSError`` if the log cannot be
+        written.
         """
         for changer, prepared in self.parts:
             changer.record_unsent(prepared, ending)
@@ -94,8 +95,8 @@ async def apply_part(
 ) -> ChangeResult:
     """Applies one of several docker commands that the user confirmed together.
 
-    If the engine's response is lost and ``waits`` is set, waits for a reconnect and checks whether the command was
-    applied.
+    If the engine's response is lost, this waits for a reconnect and then checks whether the command was applied. Pass
+    ``waits=False`` to skip that wait.
     """
     result = await changer.apply(
         prepared, on_progress, override=prepared.plan.fatal, wait_forever=True, on_accepted=on_accepted
@@ -116,8 +117,11 @@ async def prepare_all(
 ) -> Batch | tuple[FlagError, ...]:
     """Plans several docker commands as one batch, without running them. Returns errors if a command is invalid.
 
-    By default, each command's effects are predicted as if all the other commands had already run. With ``in_order``,
-    only the commands before it are assumed to have run.
+    By default, each command's effects are predicted as if all the other commands had already run. If ``in_order`` is
+    true, only the earlier commands are assumed to have run.
+
+    ``expected`` identifies the objects that the user selected. It is an error if one of them has since been removed or
+    replaced.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -146,9 +150,10 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Adds warnings to the plan ``whole`` about problems that its docker commands cause only in combination.
+    """Adds warnings about problems that the docker commands of a batch cause only in combination.
 
-    For example, the nodes may have enough memory for either of two services, but not for both.
+    For example, the nodes may have enough memory for either of two services, but not for both. Returns the batch's
+    combined plan (``whole``) with the warnings added.
     """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
@@ -174,7 +179,7 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
 
 
 def merge_plans(parts: Sequence[Prepared]) -> Prepared:
-    """Merges several planned docker commands into one, so that the user can review and confirm them together."""
+    """Combines the previews of several docker commands into one preview, so that the user can confirm them together."""
     first, plans = parts[0], [part.plan for part in parts]
     request = RequestSequence(parts=tuple(plan.request for plan in plans))
     compiled = Compiled(
@@ -238,6 +243,8 @@ def _title(plans: Sequence[Plan], nodes: str = "") -> str:
 
     Examples: ``Restart 3 services``, ``Create config web_v2 and update 3 services``, ``Clean up worker-1``. Changes of
     different kinds get a title such as ``4 changes``.
+
+    ``nodes`` is the text that names the affected nodes, such as ``worker-1``. It is empty for swarm-wide changes.
     """
     if len(plans) > 1 and [isinstance(plan.request, DataCreate) for plan in plans[:2]] == [True, False]:
         then = plans[1].title if len(plans) == 2 else _title(plans[1:], nodes)

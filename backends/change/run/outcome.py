@@ -75,6 +75,9 @@ class Outcome:
 
 
 def id_of(response: Json) -> str:
-    """Returns the ID from a create response (the name, for a volume); empty if there is none."""
+    """Returns the new object's ID from the engine's response to a create request.
+
+    For a volume, returns the name. Returns an empty string if the response has neither.
+    """
     body = response if isinstance(response, dict) else {}
     return str(body.get("ID") or body.get("Id") or body.get("Name") or "")

@@ -104,16 +104,20 @@ async def send(
 
 
 def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a command's log entry that records its warnings and whether it failed partway."""
+    """Returns a copy of a change log entry, updated with the docker command's result.
+
+    The copy records the command's warnings, and whether the command failed partway.
+    """
     warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
     stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
     return replace(entry, warnings=warnings, partial=stopped and bool(outcome.done))
 
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns the change log ``entry`` with the IDs of the newly created objects filled in.
+    """Returns a copy of a change log entry that includes the IDs of the objects that the docker command created.
 
-    An unnamed object gets its undo command only now, because ``docker … rm`` needs its ID.
+    If an object was created without a name, its undo command is added too. That command could not be built earlier,
+    because ``docker … rm`` needs the object's ID.
     """
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
     created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
@@ -219,7 +223,11 @@ class _Sender:
         return outcome
 
     def _write_id(self, path: str, id: str) -> None:
-        """Writes the new container's ID to the ``--cidfile``. If that file exists by now, only adds a warning."""
+        """Writes the new container's ID to the ``--cidfile``.
+
+        An existing file is never overwritten. If the file cannot be created, records a warning instead of raising an
+        error.
+        """
         try:
             with open(path, "x", encoding="utf-8") as file:
                 file.write(id)
@@ -227,7 +235,7 @@ class _Sender:
             self._warnings.append(f"The ID {id} was not written to {path}: {error.strerror}.")
 
     def _with_new_ids(self, step: ApiCall) -> ApiCall:
-        """Returns the API request ``step`` with its ID placeholders filled in.
+        """Returns a copy of an API request in which ID placeholders are replaced with real IDs.
 
         Each placeholder stands for an object that an earlier request created, such as a new network.
         """
@@ -239,7 +247,11 @@ class _Sender:
         return replace(step, body=json.loads(text), path=path)
 
     async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
-        """Sends one API request of a docker command. Returns an ``Outcome`` only if the command must stop here."""
+        """Sends one API request of a docker command.
+
+        Returns ``None`` if the command can continue with its next request. Otherwise returns the command's final
+        result.
+        """
         if step.effects and all(effect.missing for effect in step.effects):
             self._mark_done(step, None, self._done_message)  # an object that has this name now was not in the plan
             return None
@@ -303,7 +315,7 @@ class _Sender:
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
         """Builds the result of a docker command that failed with ``error``.
 
-        Pass ``independent=False`` if the rest of the command was skipped because of it.
+        Pass ``independent=False`` if the error caused the command's remaining API requests to be skipped.
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
@@ -314,7 +326,10 @@ class _Sender:
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """Returns the start of an error message that says how many API requests succeeded, such as ``2 of 5 done``."""
+        """Returns a prefix for an error message, such as ``2 of 5 done``. It counts the API requests that succeeded.
+
+        If ``names`` is true, the prefix also lists those requests. The prefix is empty if no request succeeded.
+        """
         done = [str(nested(call.body, "Name") or call.path) for call in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
         return f"{len(done)} of {len(self._compiled.writes)} done{rest}: " if done else ""

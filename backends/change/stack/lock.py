@@ -35,9 +35,10 @@ class LockUnavailable(BackendError):
 
 
 def _process_table() -> str:
-    """Returns an ID for this machine's current boot and this process's PID namespace; empty if it cannot be read.
+    """Returns a string that identifies this machine's current boot and this process's PID namespace.
 
-    A PID stored in a lock can be checked only by a process that has the same ID.
+    A stack lock stores this string with its holder's PID. Another process can check whether that PID is alive only if
+    its own string is the same. The result is empty if ``/proc`` cannot be read.
     """
     try:
         return f"{Path('/proc/sys/kernel/random/boot_id').read_text().strip()}/{os.stat('/proc/self/ns/pid').st_ino}"
@@ -60,7 +61,7 @@ def _holder_has_ended(labels: Spec) -> bool:
 
 
 async def remove_dead_locks(engine: Lookup) -> None:
-    """Removes stack locks (swarm configs) that were left behind by dnet-tui processes on this machine that have exited.
+    """Removes each stack lock (a swarm config) whose holder was a process on this machine and has exited.
 
     Engine errors are ignored, since such locks also expire on their own.
     """
@@ -126,12 +127,12 @@ class StackLock:
                 await self.confirm()
 
     async def confirm(self) -> None:
-        """Makes sure that this process still holds the stack's lock, and renews the lock if ``_RENEW_INTERVAL`` has
-        passed.
+        """Renews the stack's lock, unless it was renewed in the last ``_RENEW_INTERVAL`` seconds.
 
-        Raises ``BackendError`` if the lock was lost or could not be renewed. The interval is measured with the wall
-        clock, because the monotonic clock stops while the machine is suspended, and the lock may expire during that
-        time.
+        Raises ``BackendError`` if the lock was lost or could not be renewed.
+
+        The interval is measured with the wall clock. The monotonic clock stops while the machine is suspended, but the
+        lock can still expire during that time.
         """
         async with self._renewing:
             now, path = time.time(), f"/configs/{segment(self._id)}"

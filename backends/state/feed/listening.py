@@ -58,7 +58,7 @@ class EventListener:
         on_dirty: Callable[[], None],
         on_problem: Callable[[], None],
     ) -> None:
-        """Creates the listener with two callbacks.
+        """Creates a listener for one engine's Docker events.
 
         ``on_dirty`` is called when data may need to be fetched again, such as after an event that reports a change.
         ``on_problem`` is called when the event stream's error message, ``self.problem``, changes.
@@ -178,11 +178,10 @@ class EventListener:
         raise Disconnected("The engine ended the event stream.")
 
     def _pause_after(self, events: int) -> float:
-        """Returns how many seconds to wait before reading more Docker events, given the number of ``events`` just
-        received.
+        """Returns how many seconds to wait before reading more Docker events.
 
-        While events keep arriving at a high rate, waiting produces larger batches, which saves CPU. Otherwise the
-        result is 0, even after a single large batch.
+        ``events`` is the number of events just received. The result is 0 unless events have been arriving at a high
+        rate for a while. In that case, waiting produces larger batches, which saves CPU.
         """
         now = self._clock.monotonic()
         elapsed, self._batch_at = now - self._batch_at, now
@@ -250,7 +249,7 @@ class EventListener:
     def _mark_overflow(self, events: Sequence[Event]) -> None:
         """Adds an "earlier events are lost" notice to the event log if the engine's event buffer has overflowed.
 
-        An engine keeps only its last 256 events. If it sends that many past events on the first connection, it has
+        An engine keeps only its last 256 events. If the first connection delivers that many past events, the engine has
         probably dropped older ones.
         """
         if self._history is None or self._replayed is None:
@@ -266,12 +265,13 @@ class EventListener:
             self._replayed = None
 
     def _mark_engine_start(self) -> None:
-        """Adds an "engine restarted" notice to the event log if the engine was restarted in the hour before dnet-tui
-        connected.
+        """Adds an "engine restarted" notice to the event log for a restart in the hour before dnet-tui connected.
 
-        A restart discards the engine's earlier events. The API does not report the engine's start time, so the creation
-        time of the ``bridge`` network is used: the engine recreates that network whenever it starts. The exception is
-        an engine with ``live-restore`` and running containers, whose restart is not detected.
+        The notice matters because a restart discards the engine's earlier events.
+
+        The API does not report the engine's start time. The creation time of the ``bridge`` network is used instead,
+        since the engine recreates that network whenever it starts. An engine with ``live-restore`` and running
+        containers keeps the network, so its restart is not detected.
         """
         node_id, snapshot = self._status.node_id, self._store.snapshot
         if self._history is None or snapshot.networks is self._networks:
@@ -285,9 +285,9 @@ class EventListener:
             self._store.apply([Gap(since, started, node_id, text, "restarted")])
 
     def _remember(self, events: Sequence[Event]) -> float | None:
-        """Remembers ``events`` in order to spot duplicates after a reconnect.
+        """Stores the given Docker events, so that duplicates can be recognised after a reconnect.
 
-        Returns the time of the newest one, ignoring swarm events.
+        Returns the time of the newest node-local event among them, or ``None`` if no event is node-local.
         """
         engine = EventSource.ENGINE
         engine_events = [e for e in events if e.source is engine]
@@ -300,7 +300,7 @@ class EventListener:
     def _seen_events(self) -> dict[object, bool]:
         """Returns the hashes of recent Docker events, for spotting duplicates after a reconnect.
 
-        Each hash maps to whether the event is node-local rather than swarm-wide.
+        Each hash maps to ``True`` for a node-local event and ``False`` for a swarm event.
         """
         self._seen.update({identity(e): e.scope != "swarm" for e in self._unindexed})
         self._unindexed.clear()
@@ -331,10 +331,14 @@ class EventListener:
     def _swarm_events_suffice(self, new: int) -> bool:
         """Returns whether it is safe to assume that no Docker events were missed during a reconnect.
 
-        After a reconnect, the engine resends its recent events. Normally, seeing a known node-local event again proves
-        that nothing was missed. This method handles the case in which only swarm events were seen again. Those also
-        survive an engine restart, so they count as proof only if the engine was not seen down and its buffer should
-        hold no known node-local event.
+        After a reconnect, the engine resends its recent events. If they include a node-local event that was seen
+        before, nothing was missed. This method is called when they do not.
+
+        A swarm event that was seen before is weaker proof, because swarm events survive an engine restart. It is
+        accepted only if both of these are true:
+
+        - The engine was not seen to be down.
+        - The node-local events seen earlier are all too old to be in the engine's buffer, which explains their absence.
 
         ``new`` is the number of resent events that had not been seen before.
         """
@@ -342,10 +346,10 @@ class EventListener:
         return self._seen_again and not self._was_down and not any(retained)
 
     def _resolve_gap(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:
-        """Finishes the check for Docker events that were missed while dnet-tui was disconnected.
+        """Adds an "events may be missing" notice to the event log after a reconnect, unless no event was missed.
 
-        If ``continuous`` is true, none were missed. Otherwise, adds an "events may be missing" notice to the event log.
-        ``before`` holds the events that the engine resent on reconnecting; the oldest one marks the end of the gap.
+        Pass ``continuous=True`` if no event was missed. The ``before`` argument has the events that the engine resent
+        on reconnecting. The oldest of them marks the end of the period that may be missing.
         """
         since, self._possible_gap_since = self._possible_gap_since, None
         was_down, self._was_down = self._was_down, False

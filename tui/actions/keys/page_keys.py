@@ -31,7 +31,7 @@ CONFLICT_KEYS: tuple[ActionSpec, ...] = (
     ),
     _conflict("all-yours", "all yours", "Uses your values in all conflicts.", "Y", shared=_ALL, footer=3),
     _conflict(
-        "send", "send", "Applies the merged changes; resolve every conflict first.", "ctrl+s", changes=True, footer=4
+        "send", "apply", "Applies the merged changes; resolve every conflict first.", "ctrl+s", changes=True, footer=4
     ),
 )
 
@@ -109,7 +109,10 @@ _autolock = partial(mode_action, "tokens.autolock", when=_autolock_on)
 
 
 def _per_role(name: str, title: str, help: str, keys: tuple[str, str], **fields: Any) -> Iterator[ActionSpec]:
-    """Yields an action for the worker token and one for the manager token. ``{}`` in the texts stands for the role."""
+    """Yields two key bindings for the page of swarm join tokens: one for the worker token, one for the manager token.
+
+    In ``title`` and ``help``, ``{}`` is replaced with ``worker`` or ``manager``.
+    """
     for role, key in zip(("worker", "manager"), keys, strict=True):
         yield _tokens(f"{name}-{role}", title.format(role), help.format(role), key, **fields)
 

@@ -39,9 +39,9 @@ class TimeWindow(Struct, frozen=True):
         return max(0, min(cells - 1, int((at - self.start) / self.span * cells)))
 
     def cells_of(self, start: float, end: float, cells: int) -> range:
-        """Returns the columns that the time from ``start`` to ``end`` covers in a chart that is ``cells`` columns wide.
+        """Converts a period, from ``start`` to ``end``, to a range of chart columns. ``cells`` is the chart's width.
 
-        Even a very short period gets one column. A period outside this time window gets none.
+        Even a very short period gets one column. A period outside this time window gives an empty range.
         """
         if end < self.start or start > self.end:
             return range(0)
@@ -62,10 +62,11 @@ class TimeWindow(Struct, frozen=True):
         return TimeWindow(start, min(latest, start + self.span))
 
     def fitted(self, earliest: float) -> TimeWindow:
-        """Returns a time window that is zoomed in to fit the data, which starts at the timestamp ``earliest``.
+        """Returns a time window that is zoomed in to fit the data. ``earliest`` is the timestamp at which the data
+        starts.
 
-        The end of the window stays the same. If zooming would not shrink the window to a third or less, it is returned
-        unchanged.
+        The end of the window stays the same. Zooming happens only if it makes the window at least three times shorter;
+        otherwise this returns ``self``.
         """
         span = next((span for span in SPANS[1:] if span >= 1.1 * (self.end - earliest)), math.inf)
         return TimeWindow(self.end - span, self.end) if span <= self.span / 3 else self

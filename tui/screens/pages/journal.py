@@ -87,8 +87,11 @@ class JournalPage(ListPage):
         """
         entry: JournalEntry | None = self.one_row()
         if entry is not None and not entry.is_command:
-            how = "start or stop the relay service in the Nodes view"
-            self.ui.hint(f"not a docker command: {how if entry.is_relay else 'to repeat this fix, run a new trace'}")
+            self.ui.hint(
+                "cannot repeat or undo: start or stop the relay service in the Nodes view"
+                if entry.is_relay
+                else "cannot repeat or undo a network fix: to reapply it, run :trace"
+            )
             return None
         return entry
 
@@ -128,9 +131,10 @@ class JournalPage(ListPage):
             self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
 
     def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
-        """Calls ``go`` to repeat or undo a logged change, but only if the change was made in the current cluster.
+        """Repeats or undoes a logged change by calling ``go()``, but only if the change was made in the current
+        cluster.
 
-        If ``entry`` does not name its cluster, asks the user first.
+        If the log entry does not record its cluster, asks the user first.
         """
         ui = self.ui
         snapshot, context = ui.cluster.snapshot, ui.change_flow.changer.context
@@ -145,7 +149,7 @@ class JournalPage(ListPage):
             )
 
             async def ask() -> None:
-                if await YesNo.ask(ui, f"{what.capitalize()} here?", messages, "show plan"):
+                if await YesNo.ask(ui, f"{what.capitalize()} in this cluster?", messages, "show plan"):
                     go()
 
             ui.start_task(ask(), "journal")
@@ -163,9 +167,9 @@ class JournalPage(ListPage):
             ui.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """Asks the user to confirm the docker command ``line``, which repeats or undoes a logged change.
+        """Asks the user to confirm a docker command that repeats or undoes a logged change.
 
-        The command runs on the same node as that change did.
+        ``line`` is the text of the command. It runs on the same node as the original change.
         """
         ui = self.ui
         request = request_of(line, ui.cluster.engine.api_version)

@@ -104,7 +104,10 @@ _PAIR: tuple[Column[TrafficRow], ...] = (
 
 
 def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
-    """Builds the traffic table. With ``pairs``, it has CLIENT and SERVER columns; otherwise a single PEER column."""
+    """Builds the table of network connections.
+
+    If ``pairs`` is true, the table has CLIENT and SERVER columns. Otherwise it has a single PEER column.
+    """
     return TableSpec(
         id="traffic",
         title="Traffic",

@@ -118,7 +118,10 @@ class CapturePage(ListPage):
         return not self.table.keys or self.table.cursor_key in (None, self.table.keys[-1])
 
     def _at_newest(self, change: Callable[[], None]) -> None:
-        """Calls ``change`` to update the packet table, keeping the cursor on the newest packet if it was there."""
+        """Runs a callback that updates the packet table.
+
+        If the cursor was on the newest packet before the update, it is moved to the newest packet afterwards.
+        """
         newest = self._newest
         change()
         if newest and self.table.keys:
@@ -180,7 +183,10 @@ class CapturePage(ListPage):
         self._redraw(True)
 
     def _next_file(self, capture: Capture, path: str, names: Sequence[str]) -> None:
-        """Starts writing packets to a new pcap file: ``path``, or by default one named after the containers."""
+        """Starts writing captured packets to a new pcap file at ``path``.
+
+        If ``path`` is empty, the file name is built from ``names``, the names of the containers being captured.
+        """
         path = expand(path) or str(new_path(f"{'-'.join(names[:2])}.pcap", self.ui.session.clock()))
         try:
             capture.write_to(PcapFile(path, DEFAULT_FILE_MIB << 20))
@@ -188,7 +194,7 @@ class CapturePage(ListPage):
             self.ui.show_message(f"{error} {error.hint}".strip(), bad=True)
 
     def _changed(self) -> None:
-        """Redraws the packet list at a limited rate, or closes the page if it is no longer shown."""
+        """Redraws the packet list at a limited rate. If this page is no longer on screen, closes the page instead."""
         now = time.perf_counter()
         if not self.display:
             self.close()
