@@ -121,7 +121,11 @@ def _complete_word(before: tuple[Word, ...], typed: str, context: CompletionCont
 
 
 def _flags(verb: AnyVerb, given: Container[str], context: CompletionContext) -> Iterator[Candidate]:
-    """Yields the flags that can still be added and that the engine supports."""
+    """Yields the flags to offer as completions for the docker subcommand ``verb``.
+
+    ``given`` holds the names of the flags that are already on the command line. Such a flag is offered again only if it
+    is repeatable. Flags that the engine does not support are left out.
+    """
     for flag in verb.table.values():
         if (flag.repeatable or flag.name not in given) and not requires_newer_api(flag.since, context.api_version):
             yield Candidate(f"--{flag.name}", flag.help)
@@ -210,7 +214,9 @@ def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tupl
 
 
 def _mount_types(flag: Flag) -> tuple[str, ...]:
-    """Returns the completions for ``--mount type=``. Only containers, not services, are offered ``image``."""
+    """Returns the completions for ``--mount type=``. The type ``image`` is offered for containers, but not for
+    services.
+    """
     return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
 
 
@@ -236,9 +242,9 @@ def _source_candidates(flag: Flag, source: Source, typed: str, context: Completi
 
 
 def _completion(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> Completion:
-    """Builds a ``Completion`` from the ``options`` that match ``typed``.
+    """Returns the tab completions for the partial word ``typed``, shell-quoted.
 
-    Options that start with ``typed`` come first, then those that only contain it.
+    They are chosen from the candidates in ``options``. Prefix matches come before substring matches.
     """
     matches = _matching(typed, options, source)
     return Completion(0, 0, tuple(replace(c, text=quoting.quote(c.text)) for c in matches))

@@ -66,7 +66,8 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
     """Checks that a task's DNS lookup of a service name returned that service's addresses.
 
-    Returns (the cause of the problem or ``None``, an address or service name for the error message).
+    Returns (cause, detail). The cause is ``None`` if no problem was found. The detail is for the error message: the
+    unexpected address, or the name of its owner if that is known.
     """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next(

@@ -43,18 +43,21 @@ def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: i
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Returns how far a simulated packet gets between containers on two hosts.
+    """Returns how far a simulated packet gets from a container on the host ``source`` to one on the host ``target``.
 
-    The result is ``()`` if the packet is lost, ``("arrived",)`` if the target's firewall drops it, or ``DELIVERED``.
+    - ``()``: the packet is lost.
+    - ``("arrived",)``: the packet reaches the target host, whose firewall drops it.
+    - ``("arrived", "passed")``: the packet is delivered.
     """
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 
 
 def dropped(source: str, address: str, target: str, port: int) -> NetworkFault:
-    """Simulates a firewall on the node ``target`` that drops UDP packets from the node ``source`` to ``port``.
+    """Simulates a firewall rule that blocks one UDP port for one sender.
 
-    Returns a function to add to ``World.network_faults``. ``address`` is the IP address of ``source``.
+    The rule is on the node ``target``. The sender is the node ``source``, whose IP address is ``address``. Returns a
+    function to add to ``World.network_faults``.
     """
     rule, packets = f"-A INPUT -s {address}/32 -p udp -m udp --dport {port} -j DROP", 9120
 

@@ -33,9 +33,10 @@ def blocked_cause(port: str) -> FaultCause:
 
 
 def firewall_decision(view: NetworkState, node_id: str, checks: Collection[PortCheck], size: int = 60) -> Decision:
-    """Evaluates a node's firewall rules for the port tests in ``checks`` that this node sends or receives.
+    """Returns what a node's firewall does with traffic to and from other nodes.
 
-    Each test is (source node ID, target node ID, port). ``size`` is the packet size in bytes.
+    ``checks`` describes the traffic as (source node ID, target node ID, port) tuples. Tuples that do not involve this
+    node are ignored. ``size`` is the packet size in bytes.
     """
     if node_id not in view.nodes:
         return Decision(FirewallOutcome.UNKNOWN)
@@ -48,18 +49,22 @@ def firewall_decision(view: NetworkState, node_id: str, checks: Collection[PortC
 def is_to_blame(decision: Decision, *, arrived: bool) -> bool:
     """Returns whether a node's firewall should be reported as the cause of a failed port test.
 
-    That is the case if a rule definitely blocks the traffic. A rule that only might block it counts if a fix is known
-    and ``arrived`` is set, which means that the packets reached the node and were dropped there.
+    Set ``arrived`` if the test packets reached the node and were dropped there.
+
+    A rule that definitely blocks the traffic is always blamed. A rule that only might block it is blamed if the packets
+    arrived and a fix for the rule is known.
     """
     is_likely = arrived and decision.outcome is FirewallOutcome.MAY_BLOCK and bool(decision.fix)
     return is_likely or decision.outcome is FirewallOutcome.BLOCKS
 
 
 def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrived: bool = False) -> str:
-    """Returns the commands that open ``ports`` on node ``target``; ``""`` if no rule there is known to block them.
+    """Returns the shell commands that open ports in the firewall of the node ``target``.
 
-    ``source`` is the sending node, or empty for all. Set ``arrived`` if its packets reached ``target`` but were
-    dropped there.
+    The result is empty if no rule on that node is known to block the ports.
+
+    ``source`` is the ID of the node to allow traffic from. An empty string means all other nodes. Set ``arrived`` if
+    test packets reached the target node and were dropped there.
     """
     sources = [source] if source else [id for id in view.snapshot.nodes if id != target]
     decision = firewall_decision(view, target, [(id, target, port) for id in sources for port in ports])
@@ -67,10 +72,10 @@ def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrive
 
 
 def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *ports: str) -> NetworkFault:
-    """Looks for a firewall rule on node ``a`` or ``b`` that blocks ``ports`` between the two nodes.
+    """Adds the responsible firewall rule to ``fault``, a report that two nodes cannot reach each other.
 
-    Returns the problem report ``fault``, with that rule and a command that opens the ports added if there is such a
-    rule.
+    Searches the nodes ``a`` and ``b`` for a rule that blocks any of the given ports. If one is found, the returned
+    report names the rule, and its fix opens the ports. Otherwise the report keeps its message and fix.
     """
     checks = [(source, target, port) for source, target in ((a, b), (b, a)) for port in ports]
     for id in (b, a):
@@ -88,8 +93,11 @@ def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *port
 def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, evidence: str) -> NetworkFault:
     """Returns the problem to report when IPsec (ESP) packets arrive at a node but are not decrypted.
 
-    If one of ``nodes`` lacks the ``esp4`` kernel module, reports that, with the failed test described in ``evidence``.
-    Otherwise the keys must be missing: returns ``fault``, which says so, with a Docker restart as its fix.
+    If one of the given nodes lacks the ``esp4`` kernel module, the missing module is the problem. ``evidence`` is a
+    description of the failed test, to include in that report.
+
+    Otherwise the IPsec keys must be missing. ``fault`` is the caller's report for that case. It is returned with a
+    Docker restart as its fix.
     """
     return missing_module(view, nodes, "esp4", "encrypted networks do not work there", evidence) or replace(
         fault, fix="systemctl restart docker"
@@ -108,11 +116,16 @@ def mtu_evidence(view: NetworkState, nodes: Iterable[str]) -> list[str]:
 def with_mtu_fix(
     view: NetworkState, fault: NetworkFault, nodes: Collection[str], network: Network | None, lost: int, passed: int
 ) -> NetworkFault:
-    """Adds a fix, if there is one, to the report of an MTU problem between ``nodes``.
+    """Adds a fix to ``fault``, a report of an MTU problem between nodes.
 
-    Packets of ``lost`` bytes were dropped, and packets of ``passed`` bytes got through. If one node's interface has a
-    smaller MTU than another's, and is too small for the lost packets, the fix raises that MTU. Otherwise the fix
-    replaces the overlay ``network`` with a copy whose MTU is ``passed``.
+    ``lost`` is the size of the test packets that were dropped, in bytes. ``passed`` is the size of those that got
+    through.
+
+    The preferred fix raises the smallest MTU among the nodes' interfaces to match the largest. It is used if the MTUs
+    differ and the smallest is too small for the dropped packets.
+
+    Otherwise the fix replaces the overlay network with a copy whose MTU is the size that got through. If ``network`` is
+    ``None``, there is no such fix.
     """
     links = {id: link for id in nodes if (link := view.uplink(id))}
     least = min(links, key=lambda id: links[id].mtu, default=None)

@@ -1,1 +1,4 @@
-"""Analyzes firewall rules: finds the rule that drops a packet, the tool that manages it, and a command to fix it."""
+"""Finds the firewall rule that drops a packet, and a command that lets the packet through.
+
+Also identifies the tool that manages the rule, such as ufw or firewalld.
+"""

@@ -72,9 +72,10 @@ class Decision:
 
 
 def decide(rules: responses.Rules, packet: FirewallPacket, before: responses.Rules | None = None) -> Decision:
-    """Returns what the firewall ``rules`` do with ``packet``.
+    """Returns what a firewall does with a packet.
 
-    ``before`` holds the same rules as read before the packet was sent, so that their packet counters can be compared.
+    The argument ``before`` is a copy of the rules that was read before the packet was sent. Comparing the packet
+    counters of the two copies shows which rules matched.
     """
     return decide_all(rules, [packet], before)
 
@@ -85,10 +86,14 @@ def decide_all(
     before: responses.Rules | None = None,
     similar: Iterable[FirewallPacket] = (),
 ) -> Decision:
-    """Returns what the firewall ``rules`` do with ``packets``: the first blocking rule, and a fix that allows them all.
+    """Returns what a firewall does with several packets.
 
-    The fix also allows any packets in ``similar`` that are blocked by the same rules. ``before`` is an earlier reading
-    of the rules, for comparing packet counters.
+    If any are blocked, the result names the first blocking rule. Its fix lets all of the packets through.
+
+    The argument ``before`` is a copy of the rules that was read before the packets were sent. Comparing the packet
+    counters of the two copies shows which rules matched.
+
+    The argument ``similar`` holds further packets that the fix should allow, if the same rules block them.
     """
     chains = parse(rules)
     rises = counter_rises(chains, parse(before)) if before is not None else {}
@@ -131,7 +136,10 @@ def _is_dockers(hit: RuleHit) -> bool:
 
 
 def _bypasses_nat(chains: Sequence[Chain], walk: PacketWalk) -> RuleHit | None:
-    """Returns the NOTRACK rule that makes a packet skip a NAT rule that would otherwise match it, if there is one."""
+    """Returns the NOTRACK rule that keeps a packet from being translated by NAT.
+
+    Returns ``None`` if the packet is tracked, or if no NAT rule would match it anyway.
+    """
     is_due = walk.notrack is not None and PacketWalk(chains, walk.packet, {}, always_track=True).translations
     return walk.notrack if is_due else None
 
@@ -148,7 +156,7 @@ def _drops(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
 def _obstacles(chains: Sequence[Chain], walk: PacketWalk) -> list[RuleHit]:
     """Returns the firewall rules that block a packet, followed by those that would block its reply.
 
-    The reply is not checked for VXLAN and ESP packets, since they have none.
+    VXLAN and ESP packets get no reply, so only the packet itself is checked.
     """
     packet = walk.packet
     if packet.is_reply or packet.protocol == "esp" or packet.is_one_way:
@@ -172,7 +180,10 @@ def _neighbour_lookups(packet: FirewallPacket) -> Iterator[FirewallPacket]:
 def _decision(
     outcome: FirewallOutcome, hits: Sequence[RuleHit], rules: responses.Rules, rises: dict[FirewallRule, int]
 ) -> Decision:
-    """Builds a ``Decision`` that names the first firewall rule in ``hits``, with fix commands for all of the rules."""
+    """Builds a ``Decision`` from ``hits``, the firewall rules that matched a packet.
+
+    The decision names only the first of these rules. Its fix has commands for each of them.
+    """
     first, remedies = hits[0], [remedy(hit, rules) for hit in hits]
     lines: dict[tuple[str, FirewallRule | None], None] = {}
     # firewalld's commands go first, because a reload of firewalld would undo the other commands.
@@ -184,7 +195,7 @@ def _decision(
     note = "; ".join(dict.fromkeys(one.note for one in (remedies if fix else remedies[:1]) if one.note))
     action, rule = _ACTIONS.get(first.rule.effect, "rewrites"), first.chain.describe(first.rule)
     if first.rule.ttl is not None:
-        action, rule = f"sets a TTL of {first.rule.ttl}, and so drops", f"{rule}; no router forwards such a packet"
+        action, rule = "drops", f"{rule}; this rule sets the TTL to {first.rule.ttl}, so no router forwards the packet"
     return Decision(
         outcome, action, owner, rule, fix, note, rises.get(first.rule, 0), is_idle=rises.get(first.rule) == 0
     )

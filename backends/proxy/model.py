@@ -189,8 +189,10 @@ class ProxyRoute:
     problems: tuple[RouteProblem, ...] = ()
 
     def middleware_label(self, *prefixes: str) -> str:
-        """Returns, as ``KEY=VALUE``, the first Traefik middleware label whose option name starts with one of
-        ``prefixes``.
+        """Finds a label that configures one of this route's Traefik middlewares, and returns it as ``KEY=VALUE``.
+
+        The label's option name must start with one of the given prefixes, such as ``stripprefix``. The first match is
+        returned, or an empty string if no label matches.
         """
         for name, options in self.middleware_options.items():
             for option in (one for one in options if one.startswith(prefixes)):
@@ -199,7 +201,7 @@ class ProxyRoute:
 
     @property
     def only_redirects(self) -> bool:
-        """True if a middleware seems to redirect all requests, so that the backend is only a placeholder."""
+        """True if a middleware seems to redirect every request of this route, leaving the backend unused."""
         schemes = {"https" if tls else "http" for _, tls in self.bindings}
         if schemes == {"http"} and any(one.endswith("@file") and "redirect" in one.lower() for one in self.middlewares):
             return True
@@ -214,7 +216,10 @@ class ProxyRoute:
         return next((one for one in self.problems if one.effect in effects), None)
 
     def matches(self, request: RoutedRequest) -> bool | None:
-        """Returns whether the rule matches; ``None`` if that is not known."""
+        """Returns whether this route's rule, such as a host name condition, matches an HTTP request.
+
+        Returns ``None`` if dnet-tui cannot evaluate the rule.
+        """
         if self.rule is None:
             return None if request.host in self.rule_text.lower().replace("\\", "") else False
         return self.rule.evaluate(request.satisfies)
@@ -225,7 +230,10 @@ class ProxyRoute:
 
     @property
     def places(self) -> list[tuple[str, str]]:
-        """The (host, path) pairs that the route's rule matches. Empty means "any", and a regex starts with ``~``."""
+        """The (host, path) pairs that this route's rule matches.
+
+        An empty host means any host, and an empty path means any path. A regex is prefixed with ``~``.
+        """
 
         def value(matchers: tuple[RouterRule, ...], kind: str) -> str:
             matcher = next((matcher for matcher in matchers if matcher.name.startswith(kind)), None)

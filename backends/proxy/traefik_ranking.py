@@ -15,10 +15,13 @@ from backends.state.wording import listing
 def with_ranking(
     routes: Sequence[ProxyRoute], taken_ports: Sequence[tuple[set[int], RouteProblem]]
 ) -> list[ProxyRoute]:
-    """Returns ``routes`` with a problem added to each Traefik route whose requests go to another router instead.
+    """Finds Traefik routes that lose their requests to another router. Returns all routes, with those problems added.
 
-    Also adds a warning to each suggested fix that would activate a router that takes other routes' requests.
-    ``taken_ports`` lists the ports on which a TCP router takes all non-TLS connections.
+    A suggested fix can cause the same problem: once a broken router is repaired, it may outrank other routes. Such a
+    fix gets a warning.
+
+    ``taken_ports`` lists the ports on which a TCP router takes all non-TLS connections, with the problem to report for
+    them.
     """
     by_host: dict[str, list[ProxyRoute]] = defaultdict(list)
     for route in routes:
@@ -70,9 +73,10 @@ def _samples(route: ProxyRoute) -> Iterator[RoutedRequest]:
 
 
 def _lost_to(rival: ProxyRoute, route: ProxyRoute) -> Iterator[RouteProblem]:
-    """Yields a problem if the Traefik router ``rival`` takes the requests of ``route`` by accident.
+    """Yields a problem if the Traefik router ``rival`` accidentally receives the requests meant for ``route``.
 
-    It counts as intentional if a priority is set explicitly, or if ``rival`` only redirects or is more specific.
+    The overlap is assumed to be intended if either router has an explicit priority. The same goes if the rival only
+    redirects, or if its rule is more specific.
     """
     # Traefik merges routers and services of the same name.
     is_same = rival.name == route.name or rival.backend is route.backend or rival.port_label == route.port_label

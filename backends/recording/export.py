@@ -15,10 +15,12 @@ from backends.recording.reader import SAMPLE_LIFE, periods
 
 
 def export_period(source: Path, target: Path, since: float, until: float) -> list[tuple[float, float]]:
-    """Copies what the recording ``source`` holds between ``since`` and ``until`` to the new file ``target``.
+    """Copies a time range of the recording file ``source`` to the new file ``target``.
 
-    Returns the (start, end) of each recorded period that was copied. If there are none, no file is written. ``target``
-    is replaced atomically. Raises ``RecordingError``.
+    ``since`` and ``until`` are the start and end of the range, in seconds since the epoch.
+
+    Returns the (start, end) of each recorded period within the range. If nothing was recorded in the range, no file is
+    written. An existing target file is replaced atomically. Raises ``RecordingError``.
     """
     with contextlib.ExitStack() as stack:
         recording = stack.enter_context(contextlib.closing(Database.for_reading(source)))
@@ -45,9 +47,10 @@ def export_period(source: Path, target: Path, since: float, until: float) -> lis
 
 
 def _copy(recording: Database, copy: Database, since: int, first: int, last: int) -> None:
-    """Copies the cluster's recorded state from time ``first`` to ``last`` into the database ``copy``.
+    """Copies a time range of a recording into another database.
 
-    Docker events are copied from ``since``, which may be earlier than ``first``.
+    The range starts at the time ``first`` and ends at the time ``last``. For Docker events it starts at the time
+    ``since``, which may be earlier. All times are in milliseconds.
     """
     for key_frame in recording.key_frames(first, last):
         copy.query("INSERT INTO key_frames VALUES (?)", max(key_frame, first))

@@ -1,6 +1,7 @@
-"""Creates the parts of dnet-tui's relay service: an SSH key, relay containers on a manager, and a service per node.
+"""Starts and stops dnet-tui's relay service, which gives access to nodes that SSH cannot reach.
 
-The parts last until the first of those containers (the main hub) stops.
+The relay service consists of an SSH key, a temporary swarm service for each node, and relay containers (hubs) on a
+manager. Each node's task connects to a hub. Everything is removed when the first hub stops.
 """
 
 from __future__ import annotations
@@ -45,7 +46,10 @@ class StartedService(NamedTuple):
 
 
 class _Rendezvous(NamedTuple):
-    """A relay container on the manager, and the network and IP address at which relay tasks connect to it."""
+    """The place on the manager to which the tasks of dnet-tui's relay service connect.
+
+    ``hub`` is the container that accepts their connections. ``address`` is its IP address on ``network``.
+    """
 
     hub: Hub
     network: str
@@ -53,9 +57,10 @@ class _Rendezvous(NamedTuple):
 
 
 class RelayRun:
-    """Manages dnet-tui's relay service from one start until it stops. Its methods raise ``BackendError``.
+    """One run of dnet-tui's relay service, which gives access to nodes that SSH cannot reach.
 
-    It creates the relay containers on the manager (hubs) and each node's temporary service on demand.
+    Creates a temporary swarm service for each such node, on demand. Also creates the containers on the manager (hubs)
+    to which the services' tasks connect. The methods raise ``BackendError``.
     """
 
     def __init__(self, engine: Engine, manager: SwarmMembership) -> None:
@@ -87,11 +92,12 @@ class RelayRun:
     async def connect(
         self, node: Node, image: str, route: Route, on_stall: Callable[[], None]
     ) -> tuple[StartedService, SSHClientConnection, dict[str, str]]:
-        """Starts a relay task on a node, and logs in to the task's sshd. Its service is removed when the connection
-        ends.
+        """Starts a temporary swarm service on a node, and logs in to the sshd in the service's task.
 
-        Returns the service, the SSH connection, and labels. Put the labels on all containers that are created through
-        this connection: when the task exits, it removes those that were never started.
+        Returns (service, SSH connection, container labels). The service is removed when the connection ends.
+
+        Put the labels on every container that is created through this connection. When the task exits, it removes any
+        labelled container that was never started.
 
         ``on_stall`` is called if the task is running but cannot reach the manager right away.
         """
@@ -138,8 +144,8 @@ class RelayRun:
     async def output(self, service: StartedService) -> AsyncIterator[str]:
         """Yields the log lines of a service's task.
 
-        They can be trusted: they travel over the swarm's mutual TLS, and the manager checks that they come from the
-        task's node.
+        No other machine can forge these lines. They travel over the swarm's mutual TLS, and the manager checks that
+        they come from the task's node.
         """
         async with self.engine.logs(Key(Kind.SERVICE, service.id), LogOptions(tail=None)) as batches:
             async for batch in batches:
@@ -155,13 +161,21 @@ class RelayRun:
         return task
 
     def disconnect(self) -> None:
-        """Stops the relay service. Its tasks exit, and its container on the manager removes its swarm objects."""
+        """Stops dnet-tui's relay service by closing the connections to its containers on the manager.
+
+        The tasks on the nodes then exit. A container on the manager removes the swarm objects that were created for the
+        relay.
+        """
         self._closed = True
         for hub in self._hubs:
             hub.close()
 
     async def settle(self) -> None:
-        """Waits for the background tasks to finish after ``disconnect``, so that no more swarm objects are created."""
+        """Waits for this object's background asyncio tasks to finish. Call ``disconnect`` first.
+
+        Such a task may still be creating a swarm object. Once this returns, no new objects appear, so the caller can
+        clean up.
+        """
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def wait_for_hubs(self) -> None:
@@ -247,10 +261,10 @@ class RelayRun:
         host_key: asyncio.Future[SSHKey],
         on_stall: Callable[[], None],
     ) -> None:
-        """Waits until ``login``, the SSH login to a starting relay task, has finished.
+        """Waits until dnet-tui has logged in over SSH to the newly started task of ``service``.
 
-        Meanwhile, reads the task's SSH host key from its log into ``host_key``. Raises ``BackendError`` if the task
-        fails or times out.
+        ``login`` is the future for that login. The task prints its SSH host key to its log; the key becomes the result
+        of the future ``host_key``. Raises ``BackendError`` if the task fails or times out.
         """
         loop, last_line = asyncio.get_running_loop(), ""
 

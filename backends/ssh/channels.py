@@ -252,9 +252,13 @@ async def open_session(
     on_slot: Callable[[SessionSlot], None] = lambda _: None,
     **options: Any,
 ) -> SSHClientChannel[bytes]:
-    """Opens an SSH session that runs ``command``, or a login shell if it is ``None``.
+    """Opens an SSH session that runs a command. If ``command`` is ``None``, the session runs a login shell.
 
-    sshd limits the sessions per connection (``MaxSessions``), so this may wait for a free one, or fail.
+    sshd limits the number of sessions per connection (``MaxSessions``). This function may therefore have to wait for a
+    free session slot, and raises ``TimedOut`` if none becomes free.
+
+    The argument ``use`` sets the session's priority for getting a slot. ``on_slot`` is called with the slot that was
+    taken.
     """
     import asyncssh
 

@@ -79,23 +79,23 @@ class Placement(Struct, frozen=True):
 
     @property
     def fitting(self) -> tuple[Node, ...]:
-        """Nodes that can run the task."""
+        """The nodes that can run a task of the service."""
         return tuple(v.node for v in self.nodes if v.fits)
 
     @property
     def unknown(self) -> str:
-        """A scheduling requirement that only Swarm can check, such as ``cluster volume data``.
+        """The service's scheduling requirements that dnet-tui could not check, such as ``cluster volume data``.
 
-        Empty if some node is known to meet every requirement.
+        Empty if some node definitely meets all requirements, because the task can then be scheduled anyway.
         """
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
         return "" if () in open_ else listing(sorted({text for texts in open_ for text in texts}))
 
     @property
     def columns(self) -> tuple[str, ...]:
-        """The names of the checks that a node must pass to run the task, such as ``availability`` or ``ports``.
+        """The names of the scheduler checks, such as ``availability`` or ``ports``, for use as column headings.
 
-        They are in the same order as ``NodeVerdict.tests``.
+        They are in the same order as each node's results in ``NodeVerdict.tests``.
         """
         return tuple(t.name for t in self.nodes[0].tests) if self.nodes else ()
 
@@ -174,7 +174,10 @@ def matches(service: Service, node: Node | None) -> bool:
 
 
 def is_replica(task: Task) -> bool:
-    """Returns whether a task counts towards ``--replicas-max-per-node``: it is assigned and not being stopped."""
+    """Returns whether a task counts towards ``--replicas-max-per-node``.
+
+    A task counts if it has been assigned to a node and is not being stopped.
+    """
     return task.holds_resources and task.desired_state not in ENDED - {"complete"}
 
 
@@ -194,8 +197,9 @@ def reserved(node: Node, index: Relations, count: Callable[[Resources], int]) ->
 
 
 def generic_of(kind: str) -> Callable[[Resources], int]:
-    """Returns a function that reads from a task's ``Resources`` how much of the generic resource ``kind``, such as
-    ``gpu``, is reserved.
+    """Returns a function that gives the amount of a generic resource that a task reserves.
+
+    ``kind`` is the name of the resource, such as ``gpu``.
     """
     return lambda resources: dict(resources.reserve_generic).get(kind, 0)
 
@@ -332,9 +336,10 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns a phrase for a node that satisfies the placement constraints, to follow the node's name.
+    """Returns the words that say that a node satisfies a service's placement constraints.
 
-    For example, it is ``has it`` in "6 nodes lack label disk=ssd; worker-5 has it and is down".
+    The words follow a sentence about the nodes that do not satisfy them. An example is "has it" in "6 nodes lack label
+    disk=ssd; worker-5 has it and is down".
     """
     if not constraints:
         return ""
@@ -402,7 +407,7 @@ class Capacity(Struct, frozen=True):
 
     @property
     def more(self) -> int | None:
-        """Number of additional tasks that fit; ``None`` if unlimited."""
+        """How many more tasks of the service the swarm has room for; ``None`` if there is no known limit."""
         if not self.nodes:
             return 0
         totals = [limit.more for limit in self.limits if limit.more is not None]
@@ -420,7 +425,7 @@ class Capacity(Struct, frozen=True):
 def capacity(service: Service, snapshot: Snapshot) -> Capacity:
     """Computes how many more tasks of ``service`` the swarm has room for.
 
-    Free CPU and memory are taken into account only once ``snapshot`` has all of the swarm's tasks.
+    Free CPU and memory are ignored until all of the swarm's tasks have been loaded into ``snapshot``.
     """
     index = relations(snapshot)
     result = placement(service, snapshot)

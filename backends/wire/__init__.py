@@ -1,4 +1,4 @@
 """Decodes Engine API JSON into ``backends.model`` values.
 
-No other package decodes it. The entry points are in ``decode``.
+This is the only package that does so. Its public functions are in the module ``decode``.
 """

@@ -78,8 +78,9 @@ def _top_preview(context: ActionContext) -> str:
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
     """Returns a function that builds a command such as ``docker stop`` for the selected containers.
 
-    If the subcommand ``other`` is given, it is used instead of ``verb`` when no container is in one of ``states``. For
-    example, ``stop`` becomes ``start`` if no container is running.
+    ``verb`` is the docker subcommand. The argument ``other`` is an optional alternative subcommand. The alternative is
+    used if no container's state is in the set ``states``. For example, ``stop`` becomes ``start`` if no container is
+    running.
     """
 
     def lines(context: ActionContext) -> ChangeLines:
@@ -96,7 +97,8 @@ def _spec(
 ) -> ActionSpec:
     """Defines an action on containers, such as ``stop``.
 
-    Pressing ``key`` runs it on the selected rows. It can also be typed with a container name: ``:stop web``.
+    ``key`` is the shortcut that runs the action on the selected rows. The user can also type the action as a command
+    with a container name: ``:stop web``.
     """
     return row_change(
         id=f"container.{verb}",

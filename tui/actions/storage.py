@@ -22,7 +22,7 @@ def _command_on(snapshot: Snapshot, node_id: str, *args: str) -> str:
 
 
 def _open_form(form: str, context: ActionContext) -> None:
-    """Opens the form ``form`` for the node that the selected row is on."""
+    """Opens a form, with the selected row's node as its target. ``form`` is the name of the form."""
     node_id = getattr(selected(context), "node_id", "")
     scope = (Key(Kind.NODE, node_id),) if node_id in context.snapshot.nodes else ()
     context.ui.go(Location("form", scope, argument=form))
@@ -37,8 +37,8 @@ def _pull(context: ActionContext) -> ChangeLines:
 def _fetch(context: ActionContext) -> ChangeLines:
     """Builds the ``docker pull`` commands for dnet-tui's ``:fetch IMAGE`` command.
 
-    Pulls on each connected node that has a container of the image, with any tag. If no container uses the image, pulls
-    on all connected nodes.
+    The image is pulled on each connected node where a container uses it. The tag is ignored in that comparison. If no
+    container uses the image, it is pulled on all connected nodes.
     """
     from backends.change.cli.image_reference import name_and_tag
 
@@ -177,8 +177,8 @@ STORAGE: tuple[ActionSpec, ...] = (
         id="storage.clean",
         title="clean up",
         help=(
-            "Removes unused images or volumes, after a preview: the marked rows, or else all rows on the same node "
-            "as the selected row. "
+            "Removes the marked images or volumes that are unused, after a preview. "
+            "If none are marked, removes all listed unused ones on the selected row's node. "
             "In the Disk view, prunes the node's images, stopped containers and build cache."
         ),
         keys=("X",),

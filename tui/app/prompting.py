@@ -71,14 +71,16 @@ class PromptScheduler:
         KEY_ORIGIN.set(KeyOrigin(self.workspace.input_guard.count, self.workspace.nav.location))
 
     def expect_login(self, node_id: str, *, unless_blocked: bool = False, when_free: bool = False) -> None:
-        """Records that the user asked to connect to a node.
+        """Records that the user asked to connect to a node, so that the node's SSH prompts open immediately.
 
-        For the next ``REQUEST_WINDOW`` seconds, SSH prompts for that node, such as a password request, open
-        immediately. Normally they are queued, so that they do not interrupt the user.
+        This lasts for ``REQUEST_WINDOW`` seconds. Normally, a prompt such as a password request is queued, so that it
+        does not interrupt the user.
 
-        With ``unless_blocked``, host key and password prompts stay queued, because the user is first asked whether to
-        use SSH at all. With ``when_free``, a prompt that is already waiting does not open while the user is typing in
-        an input.
+        Set ``unless_blocked`` if the user will first be asked whether to use SSH at all. Host key and password prompts
+        then stay queued.
+
+        A prompt that is already queued opens during this call. Set ``when_free`` to skip that if the user is typing in
+        a text field.
         """
         self._requested_nodes[node_id] = asyncio.get_running_loop().time() + REQUEST_WINDOW
         (self._unless_blocked.add if unless_blocked else self._unless_blocked.discard)(node_id)
@@ -102,10 +104,10 @@ class PromptScheduler:
         patient: bool = True,
         changes: bool = False,
     ) -> bool:
-        """Connects to the nodes that an action needs, asking the user how if SSH fails. Returns ``False`` if the user
-        cancels.
+        """Connects to the nodes that an action needs. Returns ``False`` if the user cancels.
 
-        Nodes that are already connected or down are skipped. ``PromptQueue.reach`` describes the options.
+        If SSH fails, asks the user how to connect instead. Nodes that are already connected or down are skipped.
+        ``PromptQueue.reach`` describes the options.
         """
         snapshot = self.workspace.cluster.snapshot
         nodes = (snapshot.nodes.get(id) for id in dict.fromkeys(node_ids) if not is_connected(snapshot, id))
@@ -115,7 +117,10 @@ class PromptScheduler:
         return await reach.reach(missing, optional=optional, host=host, patient=patient, changes=changes)
 
     def done(self, node_id: str) -> None:
-        """Cancels ``expect_login``: the node's SSH password prompts may no longer interrupt the user."""
+        """Records that the user is no longer waiting to connect to a node.
+
+        From now on, the node's SSH prompts are queued instead of opening immediately. This undoes ``expect_login``.
+        """
         self._requested_nodes.pop(node_id, None)
 
     def open_next(self) -> None:
@@ -158,10 +163,10 @@ class PromptScheduler:
             workspace.show_toast(f"{pending}. Switch to that cluster and press {key}.", "warn")
 
     def reopen(self, text: str, refused: str) -> None:
-        """Reopens the ``:`` command line so that the user can correct the rejected command ``text``.
+        """Reopens the ``:`` command line so that the user can correct a rejected command.
 
-        ``refused`` is the error message to show. If the user has since changed page or started typing, the message is
-        shown without reopening the command line.
+        ``text`` is the command, and ``refused`` is the error message. If the user has since changed page or started
+        typing, only the error message is shown.
         """
         if text and self.is_free:
             self.workspace.edit_command(text, refused=refused)
@@ -170,9 +175,10 @@ class PromptScheduler:
             self.workspace.show_message(refused, bad=True)
 
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Dialog]) -> bool:
-        """Asks the user a yes/no question, waiting until it would not interrupt them. Returns ``True`` for yes.
+        """Asks the user a yes/no question, and returns ``True`` for yes.
 
-        ``question`` builds the dialog, as in ``lambda on_answer: SomeDialog(on_answer)``.
+        If the user is busy with something else, the question is queued. ``question`` is a function that builds the
+        dialog, such as ``lambda on_answer: SomeDialog(on_answer)``.
         """
         answer: asyncio.Future[tuple[bool, KeyOrigin | None]] = asyncio.get_running_loop().create_future()
 
@@ -243,7 +249,7 @@ class PromptScheduler:
                     return
 
     def on_nodes_changed(self) -> None:
-        """Shows a node's SSH login prompt, such as for a password, if the user just asked to connect to it."""
+        """Opens a pending SSH prompt, such as for a password, if the user just asked to connect to its node."""
         if self.workspace.dialog.content is None and self._requested_nodes and not self.workspace.input_has_focus:
             now = asyncio.get_running_loop().time()
             self._requested_nodes = {node: end for node, end in self._requested_nodes.items() if end > now}

@@ -1,4 +1,4 @@
-"""The terminal modes that a program can set, as far as they affect input and the cursor."""
+"""The terminal modes that a program can set. Only modes that affect input or the cursor are included."""
 
 from __future__ import annotations
 

@@ -76,7 +76,7 @@ def header(
 ) -> Header:
     """Builds the screen's header line, ``width`` columns wide.
 
-    ``events`` is a summary of recent events to show while the events pane is collapsed; otherwise it is empty.
+    ``events`` is a summary of recent events for the header to show. Pass it only while the events pane is collapsed.
     """
     wide = width >= WIDE_HEADER
     gap = "   " if wide else "  "
@@ -203,7 +203,7 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
     elif session.mark == "staging":
         out.append(line((" STAGE " if short else " STAGING ", "strong on_stagebg bold"), " "))
     if isinstance(session.readonly, str):
-        out.append(line((" CONFIG " if short else " INVALID CONFIG ", "onaccent on_err bold"), " "))
+        out.append(line((" BAD CONFIG " if short else " INVALID CONFIG ", "onaccent on_err bold"), " "))
     if session.readonly and session.replay is None:
         out.append(line((" R/O " if short else " READ-ONLY ", "text bold reverse"), " "))
     return out
@@ -364,10 +364,10 @@ def folded_events(new: int) -> str:
 
 
 def tab_items(active: str, width: int, reserved: int = 0) -> list[BarItem]:
-    """Returns the items of the tab bar, with the tab of the ``active`` view highlighted.
+    """Returns the items of the tab bar. ``active`` is the name of the view whose tab is highlighted.
 
-    ``reserved`` columns are kept free for a status message. If space is short, the other tabs show only their shortcut
-    key. If that is not enough, they are hidden.
+    ``reserved`` is the number of columns to keep free for a status message. If the remaining space is too small, the
+    inactive tabs show only their shortcut keys. If it is still too small, the inactive tabs are hidden.
     """
     full: list[BarItem] = []
     keys_only: list[BarItem] = []

@@ -83,10 +83,12 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
-    """Asks before ``cp`` overwrites files, if the context is marked production or the overwrite is not atomic.
+    """Asks the user for confirmation before ``cp`` overwrites files. Raises ``Declined`` unless the user agrees.
 
-    A bind-mounted file cannot be replaced atomically. It must be written in place, so a failed copy destroys it. Raises
-    ``Declined`` unless the user agrees.
+    Confirmation is needed in two cases:
+
+    - The docker context is marked production.
+    - A file cannot be replaced atomically, so a failed copy would destroy it. A bind-mounted file is an example.
     """
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:

@@ -47,9 +47,12 @@ class Finder:
         self._cluster, self._timeout = cluster, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
-        """Returns the running container that the user means by ``name``: a container, task or service name.
+        """Returns the running container for a container, task or service name.
 
-        With ``stopped``, the name of a stopped container is accepted too.
+        If ``node`` is not empty, only that node is searched. If ``stopped`` is true, the name of a stopped container is
+        accepted too.
+
+        The argument ``needs`` names the action in error messages, as in "a shell needs" a running container.
         """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
@@ -118,11 +121,12 @@ class Finder:
         return resolve_name(narrow, name, kinds, missing, node), narrow
 
     async def _with_tasks(self, key: Key, node: str, *, first_only: bool = False) -> Snapshot:
-        """Loads the tasks and containers of the service ``key``, and returns the cluster state, limited to ``node`` if
-        given.
+        """Loads a service's tasks and containers, and returns the cluster state.
 
-        ``first_only`` matters only if reaching a node may start dnet-tui's temporary relay service there. Then only the
-        node of the healthiest replica is contacted.
+        ``key`` identifies the service. If ``node`` is not empty, the result has only that node's tasks and containers.
+
+        Contacting a node may start dnet-tui's relay service (a temporary swarm service) on it. In that case, set
+        ``first_only`` to contact only the node of the healthiest replica.
         """
         snapshot = self._cluster.snapshot
         if snapshot.is_manager and not snapshot.manager_problem:
@@ -141,12 +145,14 @@ class Finder:
 
 
 async def needed_nodes(cluster: Cluster, names: Sequence[str], node: str, limit: float) -> frozenset[str] | None:
-    """Returns the IDs of the nodes to contact in order to find the containers, tasks or services called ``names``.
+    """Returns the IDs of the nodes to contact in order to find the named containers, tasks or services.
 
-    ``node`` is the value of ``--node``. The result is ``None`` for all nodes. It is narrowed only if contacting a node
-    may start dnet-tui's temporary relay service there, which should run on as few nodes as possible.
+    ``None`` means that all nodes should be contacted. That is the usual result. Specific nodes are chosen only if
+    contacting a node may start dnet-tui's relay service on it. That temporary swarm service should run on as few nodes
+    as possible.
 
-    This may override an earlier ``cluster.watch`` call.
+    ``node`` is the value of ``--node``. This function may call ``cluster.watch``, which replaces the caller's choice of
+    data to keep up to date.
     """
     if not names or not starts_links(cluster):
         return None
@@ -212,9 +218,10 @@ def on_node(snapshot: Snapshot, node: str) -> Snapshot:
 def node_id(snapshot: Snapshot, node: str) -> str:
     """Returns the ID of the node with this name, ID or ID prefix.
 
-    The string ``"self"`` means the node whose Docker engine dnet-tui uses. The result is empty if ``node`` is empty, or
-    if it refers to an engine that is not in a swarm. Raises ``NotFound`` if no node matches, and ``UsageError`` if
-    several do.
+    The string ``"self"`` means the node whose Docker engine dnet-tui uses. The result is empty if ``node`` is empty or
+    names a standalone engine.
+
+    Raises ``NotFound`` if no node matches, and ``UsageError`` if several do.
     """
     if not node or (snapshot.engine and not snapshot.nodes and node in ("self", snapshot.engine.name)):
         return ""
@@ -260,9 +267,8 @@ def _unreachable_replica(snapshot: Snapshot, task: Task, *, ssh: bool) -> Skippe
     by_node = {u.node_id: u for u in skipped_nodes(snapshot, _ALL_NODES, ssh=ssh)}
     why = by_node.get(task.node_id)
     name = relations(snapshot).task_name(task)
-    return SkippedNode(
-        node, task.node_id, f"{name} runs there; {why.reason if why else 'its container is not listed yet'}"
-    )
+    reason = why.reason if why else "its container is not listed yet"
+    return SkippedNode(node, task.node_id, f"{name} runs on that node; {reason}")
 
 
 def _refused(message: str) -> BackendError:

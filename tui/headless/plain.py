@@ -172,8 +172,8 @@ def print_error(error: BackendError) -> None:
 def print_skipped(nodes: Sequence[SkippedNode], as_json: bool, cluster: Cluster) -> None:
     """Prints to stderr which nodes could not be queried, why, and how else they can be reached.
 
-    With ``as_json``, also writes a JSON object that lists them to stdout. It is meant to be the last object of the
-    output.
+    If ``as_json`` is true, the nodes are also written to stdout as one JSON object. Call this last, so that this object
+    ends the output.
     """
     for text in _skipped_messages(nodes, cluster):
         print_message(text)

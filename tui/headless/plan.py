@@ -107,10 +107,11 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
 
 
 async def _with_known_node(connection: ConnectedCluster, request: Request, limit: float) -> Request:
-    """Returns ``request`` with its target node filled in, if the manager knows which node runs the named containers.
+    """Fills in the node on which a container command must run, if the manager knows where the containers are.
 
-    This avoids searching all nodes. It is done only if that search could start dnet-tui's temporary relay service on
-    nodes that SSH cannot reach.
+    Without a node, dnet-tui would search all nodes for the containers. That search may start its relay service (a
+    temporary swarm service) on each node that SSH cannot reach. If there is no such risk, ``request`` is returned
+    unchanged.
     """
     verb, cluster = verb_of(request), connection.cluster
     on_containers = verb.needs_target_node_only and any(kind is Kind.CONTAINER for kind, _ in named_objects(request))
@@ -219,9 +220,10 @@ def is_for_stack(plan: Plan) -> bool:
 
 
 def file_report(plan: Plan) -> list[str]:
-    """Returns remarks about a stack's Compose file, to print if a command such as ``deploy`` shows no full preview.
+    """Returns lines of remarks about a stack's Compose file.
 
-    The lines include the keys that were translated or have no effect in Swarm, and where each variable was set.
+    The lines name the Compose keys that were converted for Swarm, and those that Swarm ignores. They also say where
+    each variable was set. A command such as ``deploy`` prints these lines when it shows no full preview.
     """
     origins = ", ".join(f"{variable.name} ({variable.origin})" for variable in plan.variables)
     return [*_notes(plan), *(note.text for note in plan.file_notes), *([f"variables: {origins}"] if origins else [])]

@@ -1,7 +1,9 @@
 """Handles ``--via-swarm`` for the non-interactive subcommands.
 
-That option lets dnet-tui start its relay service, a temporary swarm service that gives it root access to nodes that SSH
-cannot reach. This module gets the user's consent, and reports and logs when the service starts and ends.
+That option allows dnet-tui to start its relay service. This is a temporary swarm service that provides root access to
+nodes that SSH cannot reach.
+
+This module gets the user's consent. It also reports and logs each start and stop of the service.
 """
 
 from __future__ import annotations
@@ -37,10 +39,13 @@ async def script_policy(
 ) -> RelayPolicy:
     """Decides whether a subcommand may start the relay service, a temporary swarm service to reach nodes without SSH.
 
-    If so, the default timeout in ``args`` is raised, since the service takes time to start. ``args.confirm`` may be
-    changed too, to skip a ``--confirm`` that was meant for ``--via-swarm``.
+    This function may modify ``args``:
 
-    Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed, and ``BackendError`` if dnet-tui's log of
+    - If the service is allowed, the default timeout is increased, because the service takes time to start.
+    - The user may pass ``--confirm`` twice: once for ``--via-swarm``, and once for the subcommand itself.
+      ``args.confirm`` is set to the value for the subcommand.
+
+    Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed. Raises ``BackendError`` if dnet-tui's log of
     changes cannot be written.
     """
     if args.command == "record":
@@ -74,9 +79,10 @@ async def script_policy(
 
 
 async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
-    """Makes the user confirm ``--via-swarm`` in production by typing the docker context's name.
+    """Asks the user to confirm ``--via-swarm`` by typing the name of the docker context, which is marked production.
 
-    Any of ``names`` is accepted. Raises ``UsageError`` if the user types something else or there is no terminal.
+    ``names`` holds the accepted names of the context. Raises ``UsageError`` if the user types something else or there
+    is no terminal.
     """
     if not plain.can_ask():
         also = " too" if args.confirm else ""
@@ -90,10 +96,14 @@ async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
 
 
 async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bool:
-    """Checks that dnet-tui's log of changes (the journal) is writable before the temporary relay service starts.
+    """Returns whether dnet-tui's temporary relay service may start, given that each start must be logged in the
+    journal.
 
-    Returns ``True`` if it is, or if the user agrees to continue without logging. Otherwise raises ``BackendError`` if
-    the user passed ``--via-swarm`` (``requested``), and returns ``False`` if not.
+    The journal is dnet-tui's log of changes. The result is ``True`` if the journal is writable, or if the user agrees
+    to continue without it.
+
+    In all other cases the service must not start. If the user asked for it with ``--via-swarm`` (``requested`` is
+    true), raises ``BackendError``. Without that option, prints a message and returns ``False``.
     """
     problem = journal_problem(path)
     if not problem or args.without_journal:

@@ -31,7 +31,10 @@ def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
 
 
 def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
-    """Returns the IDs of the services that the given stacks, services and tasks get their logs from."""
+    """Returns the IDs of the services involved in showing the logs of the given objects.
+
+    A stack stands for all of its services. A task stands for the service that it belongs to.
+    """
     logs = log_keys(snapshot, keys)
     tasks = (snapshot.tasks.get(key.id) for key in logs)
     return frozenset(
@@ -50,7 +53,11 @@ def replica(snapshot: Snapshot, source: str) -> str:
 
 
 def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> dict[str, str]:
-    """Maps each replica in a log view, such as ``shop_api.3``, to the ID of its newest task or container."""
+    """Maps the name of each replica in a log view, such as ``shop_api.3``, to the ID of its newest task or container.
+
+    ``logs`` holds the services, tasks or containers whose logs the view shows. ``seen`` holds the IDs of the tasks and
+    containers from which the view has log lines.
+    """
     sources = {source for source in seen if source}
     for key in logs:
         tasks = relations(snapshot).tasks_of(key.id)

@@ -83,7 +83,11 @@ class Copies:
         return [copy for copy in self.all if not copy.outcome]
 
     def start(self, key: Key, copied: CopyLine) -> Copy:
-        """Starts a file copy to or from a container in the background. A message is shown when it ends."""
+        """Starts copying files to or from the container ``key``.
+
+        The copy runs in the background, and a message is shown when it ends. The argument ``copied`` gives the paths
+        and the direction.
+        """
         remote = f"{copied.name}:{copied.path}"
         label = f"{copied.local} → {remote}" if copied.into else f"{remote} → {copied.local}"
         copy = Copy(label, self._ui.session.clock(), node_of(self._cluster.snapshot, key))

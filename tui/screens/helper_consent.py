@@ -33,6 +33,9 @@ async def prepare_node_access(
 ) -> bool:
     """Gets root access to nodes, asking the user first if a privileged container is needed.
 
+    Set ``optional`` if the caller can also work without root access. The user may then skip the containers. ``on_ask``
+    is called just before the user is asked.
+
     Returns ``False`` if the user cancels. ``True`` means that the caller may proceed, but some nodes may still be
     inaccessible.
     """
@@ -123,7 +126,7 @@ class HelperConsentDialog(Dialog):
         sheet.fact("command", cut_text(self._command, cells - _LABEL))
         if self._optional:
             sheet.gap()
-            sheet.fact("if skipped", "results that need a helper stay ", ("unknown", "strong bold"))
+            sheet.fact("if skipped", "tests that need a helper are reported as ", ("unknown", "strong bold"))
         return sheet.lines
 
     def _name(self, access: NodeAccess) -> str:

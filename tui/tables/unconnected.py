@@ -1,6 +1,6 @@
-"""Rows below a table that name the nodes whose data is missing, because dnet-tui is not connected to them.
+"""Notes below a table about nodes whose data is missing because dnet-tui is not connected to them.
 
-They appear in tables of objects that each node lists separately, such as containers.
+The notes appear for objects that each node lists separately, such as containers.
 """
 
 from __future__ import annotations

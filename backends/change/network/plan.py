@@ -166,9 +166,7 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def _used(users: Users) -> str:
-    """Returns a phrase such as ``is used by web and db``, which names the services and standalone containers on a
-    network.
-    """
+    """Names the services and standalone containers that use a network, as in ``is used by web and db``."""
     names = [service.name for service in users.services] + [c.name for c in users.containers if not c.service_id]
     return f"is used by {listing(names)}" if names else "is used"
 

@@ -141,10 +141,10 @@ def _rolls_back(compiled: Compiled) -> bool:
 
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
-    """Returns a copy of the cluster state ``snapshot`` without the ports that ``docker service update --publish-rm``
-    would unpublish. Other flags are ignored.
+    """Predicts the cluster state after ``docker service update --publish-rm``. Other flags are ignored.
 
-    If no ingress port remains, the service also loses its virtual IP on the ingress network.
+    The removed ports are no longer published. If the service has no ingress port left, it also loses its virtual IP on
+    the ingress network.
     """
     service, removed = find_service(snapshot, request.name), set(request.options.values("publish-rm"))
     if service is None or not removed:
@@ -158,8 +158,9 @@ def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
 
 
 def task_count(service: Service, snapshot: Snapshot) -> int:
-    """Returns how many tasks a service currently has, for messages such as "Restarts the 3 tasks of web". If it has
-    none, returns its desired number of tasks.
+    """Returns a service's number of tasks, for messages such as "Restarts the 3 tasks of web".
+
+    If the service has no tasks at the moment, returns the desired number instead.
     """
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if not t.is_over and t.desired_state == "running"]
     return len(tasks) or service.running or service.desired
@@ -186,8 +187,9 @@ _NOT_LISTED = frozenset({"image", "replicas", "force", *SENDING})
 
 
 def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> PlanSummary:
-    """Describes what ``docker service update`` will do, using only its flags. Shown until the service's spec has been
-    fetched.
+    """Describes what ``docker service update`` will do, based only on the command's flags.
+
+    The user sees this description until the service's spec has been fetched.
     """
     options, name = request.options, request.name
     details: list[str] = []
@@ -285,7 +287,7 @@ def rollback(
             facts.append(("changes", listing(changed_labels, 8)))
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.is_rolled_back
-    notes = (f"{name} is already rolled back: this reapplies the reverted change.",) if rolled else ()
+    notes = (f"{name} was already rolled back; a second rollback undoes the first.",) if rolled else ()
     return PlanSummary(f"Roll back {name}", tuple(lines), cautions=notes, facts=tuple(facts))
 
 

@@ -109,7 +109,10 @@ class NetworkPart:
 
 @dataclass(frozen=True)
 class ReferencePart:
-    """Converts between a service spec and either ``--secret`` or ``--config``. ``flag`` is ``secret`` or ``config``."""
+    """Converts ``--secret`` or ``--config`` values to the fields of a service spec, and back.
+
+    Each instance handles one of the two flags: ``flag`` is ``"secret"`` or ``"config"``.
+    """
 
     flag: str
 

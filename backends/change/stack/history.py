@@ -52,10 +52,12 @@ def operator() -> str:
 
 
 def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
-    """Maps each place where the service ``specs`` mount a secret or config to the name of that secret or config.
+    """Returns the names of the secrets and configs that the given service specs mount, keyed by service and mount path.
 
-    For example, ``{"shop_db secret /run/secrets/password": "shop_password"}``. The result is stored as
-    ``RevisionData.declared``, so the specs must use the names that the Compose file asks for.
+    An example is ``{"shop_db secret /run/secrets/password": "shop_password"}``.
+
+    Pass the specs that were built from the Compose file. The running services may use other names, because someone may
+    have rotated a secret by hand.
     """
     return {
         reference_key(spec["Name"], noun, entry): entry[f"{noun}Name"]
@@ -95,20 +97,24 @@ def _data(
 
 
 def without_revision(state: StackState) -> StackChange:
-    """Returns the ``StackChange`` for a command, such as a restart, that locks a stack but saves no new revision."""
+    """Returns the stack-level part of the plan for a command that saves no new revision, such as a restart.
+
+    A revision is a saved state of the stack, for rollbacks. The stack is still locked while the command runs.
+    """
     return StackChange(state.name, state.newest.id if state.newest else "", depends_on=state.data.depends_on)
 
 
 def plan_revision(
     recorder: Recorder, state: StackState, action: str, depends_on: DependsOn, declared: Mapping[str, str]
 ) -> tuple[Revision, ...]:
-    """Extends the plan of a stack command, in ``recorder``, to save the stack's new state as a revision for later
-    rollbacks.
+    """Plans to save a stack's new state as a revision, so that the user can roll back to it later.
 
-    If no revision holds the stack's current state, that state is saved too. The oldest revisions are removed; the
-    return value lists the existing revisions that remain.
+    The steps are added to the plan in ``recorder``. Call this after the command's own API requests have been added.
 
-    Call this after the command's own API requests are queued. Raises ``BadCommand`` if the revision would be too large.
+    If no revision holds the stack's current state, the plan saves that state too. The plan also removes the oldest
+    revisions.
+
+    Returns the existing revisions that will remain. Raises ``BadCommand`` if the new revision would be too large.
     """
     writes, specs = [step for step in recorder.steps if not step.reads], state.specs
     planned = {str(nested(step.body, "Name")): step.body for step in writes if step.parsed.collection == "services"}
@@ -154,20 +160,25 @@ def plan_revision(
 
 
 def _declared_except(services: Container[str], new: Mapping[str, str], old: Mapping[str, str]) -> dict[str, str]:
-    """Merges two maps of the secrets and configs that a stack's services mount (see ``RevisionData.declared``).
+    """Returns the secrets and configs that a stack's services mount after a deploy that skipped some services.
 
-    ``services`` names the services that a deploy did not update. Their entries come from ``old``, and all others from
-    ``new``.
+    ``services`` holds the names of the skipped services. They keep their entries from ``old``, the map from before the
+    deploy. All other services get their entries from ``new``. Both maps have the format that ``declared_by`` returns.
     """
     kept = {key: name for key, name in old.items() if key.partition(" ")[0] in services}
     return {key: name for key, name in new.items() if key.partition(" ")[0] not in services} | kept
 
 
 def _is_outdated(state: StackState, depends_on: DependsOn, declared: Mapping[str, str]) -> bool:
-    """Returns whether the stack needs a new revision (saved state) even though the command changes no service.
+    """Returns whether a stack's state must be saved as a new revision, although a command changes none of its services.
 
-    That is the case if there is no revision yet, or if the newest one failed. It is also the case if the newest one
-    differs from the running services, or has other dependencies, secrets or configs than the command.
+    A new revision is needed in these cases:
+
+    - The stack has services, but no revision yet.
+    - The stack has services, and its newest revision is marked as failed.
+    - The running services differ from the newest revision.
+    - The service dependencies (``depends_on``) differ from those in the newest revision.
+    - The names of the secrets and configs (``declared``) differ from those in the newest revision.
     """
     if state.newest is None or state.newest.status == RevisionStatus.FAILED:
         return bool(state.services)
@@ -188,10 +199,10 @@ async def _write(engine: Lookup, stack: str, number: int, status: RevisionStatus
 
 
 async def record_baseline(engine: Lookup, change: StackChange, *, after_crash: bool) -> None:
-    """Saves the stack's state from before ``change`` as a revision, so that the change can be rolled back.
+    """Saves a stack's state before a change is applied, so that the change can be rolled back.
 
-    ``after_crash`` means that the previous change to the stack was interrupted. The revision is then marked as possibly
-    broken. Raises ``BackendError``.
+    The state is saved as a revision in the stack's history. Set ``after_crash`` if the previous change to the stack was
+    interrupted. The revision is then marked as possibly broken. Raises ``BackendError``.
     """
     data = change.baseline
     if after_crash:
@@ -201,10 +212,12 @@ async def record_baseline(engine: Lookup, change: StackChange, *, after_crash: b
 
 
 async def record(engine: Lookup, change: StackChange, command: str, unsent: Collection[str] | None) -> str:
-    """Saves the stack's state after ``change`` as a new revision. Returns the ID of the swarm config that stores it.
+    """Saves a stack's state as a new revision after a change, such as a deploy.
 
-    ``unsent`` is ``None`` if the whole change was sent. Otherwise it names the services that were not updated, and the
-    revision is marked as failed. Raises ``BackendError``.
+    ``unsent`` is ``None`` if all of the change's API requests were sent. Otherwise it holds the names of the services
+    that were not updated, and the revision is marked as failed.
+
+    Returns the ID of the swarm config that stores the revision. Raises ``BackendError``.
     """
     state = await read_stack(engine, change.name, None if unsent else ())
     declared = _declared_except(unsent or (), change.declared, state.data.declared)

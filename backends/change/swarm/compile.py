@@ -72,7 +72,10 @@ async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) 
 
 
 def _merge(spec: Spec, request: Request, env: CommandEnvironment, ca_cert: str = "") -> None:
-    """Applies the flags to a swarm's spec. ``ca_cert``, if given, replaces the certificate of each external CA."""
+    """Applies the flags of a ``docker swarm`` command to the swarm's spec, in place.
+
+    If ``ca_cert`` is given, it replaces the certificate of each CA in ``--external-ca``.
+    """
     for flag, section, key, sends_zero in _SETTINGS:
         if flag in request.options:
             parent, value = ensure_dict(spec, section), request.value(flag)

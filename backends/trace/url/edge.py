@@ -43,7 +43,7 @@ def check_name(evidence: UrlEvidence) -> Step:
     places = [f"{one} ({evidence.place(one)})" if one in evidence.nodes else one for one in evidence.addresses]
     outside = ", outside the swarm" if evidence.outside else ""
     if is_address(host):
-        return passed(NAME, f"not needed: {places[0]}{outside}")
+        return passed(NAME, f"not needed: the URL has the IP address {places[0]}{outside}")
     if lookup is None or (lookup.warning and not places):
         return unknown(NAME, f"the DNS lookup on {evidence.client.name} did not finish")
     if places:
@@ -56,9 +56,7 @@ def check_name(evidence: UrlEvidence) -> Step:
 
 
 def check_outside(evidence: UrlEvidence) -> Step:
-    """Checks the server that the URL's host resolves to, when that is not a swarm node but, say, a load balancer or
-    CDN.
-    """
+    """Checks a server outside the swarm, such as a load balancer or CDN, to which the URL's host name resolves."""
     url, response, result = evidence.url, evidence.outside_response, evidence.connected.get(evidence.outside)
     subject = f"{url.host} points at {evidence.outside}, which is not a node of this swarm, and which"
     if is_address(url.host):
@@ -122,7 +120,8 @@ def check_published(evidence: UrlEvidence) -> Step:
 def _crash_loop(evidence: UrlEvidence) -> NetworkFault | None:
     """Reports a problem if the service that publishes the URL's port is in a crash loop.
 
-    A task that started within the last 10 seconds does not count as running, since it may be about to exit too.
+    A crash loop means that at least two tasks failed in the last minute, and that no task has been running for more
+    than 10 seconds.
     """
     service = evidence.front.service if evidence.front is not None else None
     tasks = relations(evidence.snapshot).tasks_of(service.id) if service is not None else ()

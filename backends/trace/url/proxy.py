@@ -1,7 +1,7 @@
 """Checks the steps of an HTTP request from the reverse proxy's route to the backend's response.
 
-A mistake in a service's routing labels is reported as the cause of a failure only if the response, and the connections
-that the proxy was seen to open, confirm it.
+A mistake in a service's routing labels is not automatically blamed for a failed request. The HTTP response and the
+proxy's captured connections must both fit that explanation.
 """
 
 from __future__ import annotations
@@ -76,8 +76,9 @@ def proxy_steps(evidence: UrlEvidence, response: WebResponse) -> Iterator[Step]:
 
 
 def is_unrouted(evidence: UrlEvidence, response: WebResponse) -> bool:
-    """Returns whether the reverse proxy itself responded because it has no route for the URL, as with Traefik's 404
-    page.
+    """Returns whether a response is the reverse proxy's default for a URL that has no route.
+
+    Traefik's 404 page is an example.
     """
     if evidence.proxy is None or evidence.forwarding.address:
         return False
@@ -152,15 +153,12 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
     text = f"{evidence.backend.name if evidence.backend is not None else dialled.host}:{dialled.port}"
     if evidence.backend is None and dialled.result != "open" and _is_gateway_error(evidence, response):
         return _unowned(evidence, text)
-    return passed(
-        ROUTE, f"{evidence.front_name} was seen to {'forward it' if dialled.result == 'open' else 'connect'} to {text}"
-    )
+    action = "forwarded the request" if dialled.result == "open" else "tried to connect"
+    return passed(ROUTE, f"{evidence.front_name} {action} to {text}")
 
 
 def _route_conflict(evidence: UrlEvidence) -> NetworkFault | None:
-    """Reports a conflict between proxy routes, if it explains why the request went to a different service than
-    intended.
-    """
+    """Reports a problem if the proxy sent the request to the wrong service because two routes match the URL."""
     if evidence.dialled is None or evidence.backend is None:
         return None
     request = evidence.request
@@ -175,10 +173,10 @@ def _not_evaluated(route: ProxyRoute) -> str:
 
 
 def _ignored_hint(evidence: UrlEvidence, response: WebResponse) -> str:
-    """Returns a hint for a 404 response: a route that the proxy ignores as invalid may have been meant to serve the
-    URL.
+    """Returns a hint that names an invalid proxy route as the possible cause of a 404 response.
 
-    Returns an empty string if there is no such route.
+    The proxy ignores an invalid route, even if that route was meant to serve the URL. The result is empty if there is
+    no such route.
     """
     route = ignored_route(evidence.routes, evidence.request) if response.status == 404 else None
     problem = route.having(RouteEffect.IGNORED) if route is not None else None
@@ -208,10 +206,10 @@ def _unowned(evidence: UrlEvidence, target: str) -> Step:
 
 
 def _sender_results(evidence: UrlEvidence) -> set[str]:
-    """Returns the results, such as ``open`` or ``refused``, of the test connections from the proxy to the backend's
-    tasks.
+    """Returns the results of the test connections from the proxy to the backend, such as ``open`` or ``refused``.
 
-    If it is known which task the proxy used for the request, only that task's result is returned.
+    Each of the backend's tasks has a result. If it is known which of them the proxy forwarded the request to, only that
+    task's result is returned.
     """
     name = evidence.sender.name if evidence.sender is not None else ""
     results = {one.host: one.result for (source, _), one in evidence.backend_connections.items() if source == name}
@@ -259,9 +257,10 @@ def _check_port(evidence: UrlEvidence, response: WebResponse) -> Step:
 
 
 def _path(evidence: UrlEvidence, response: WebResponse) -> Iterator[Step]:
-    """Yields the steps of the connectivity test from the proxy to the backend.
+    """Yields the report's steps, such as the VXLAN check, for the network path from the proxy to the backend.
 
-    A failed step is included only if it explains the HTTP response that the client got.
+    That path is tested separately from the HTTP request. A failed step is included only if it explains the HTTP
+    response that the client got.
     """
     if evidence.to_backend is None:
         return
@@ -295,14 +294,14 @@ def _check_backend(evidence: UrlEvidence, response: WebResponse) -> Step:
             return passed(BACKEND, text)
         message = f"{text} itself. The route and the network work."
         if status == 404 and route and (rewrite := route.middleware_label("addprefix", "stripprefix", "replacepath")):
-            message = f"{text}, to a path that a middleware of the route has changed: {rewrite}."
+            message = f"{text}. A middleware rewrote the request's path: {rewrite}."
         hint = see(command_line("docker service logs" if evidence.backend.service else "docker logs", name))
         return failed(BACKEND, evidence.fault(FaultCause.HTTP_ERROR, message, _ignored_hint(evidence, response), hint))
     if direct is None:
         why = (
             "it got the request; no response was seen"
             if evidence.forwarding.address
-            else "no request was seen to reach it"
+            else "no request to it was captured"
         )
         return unknown(BACKEND, f"{name}: {why}")
     text = f"{name}, when requested directly, {http.outcome(evidence.url, direct)}"
@@ -331,7 +330,7 @@ def _check_response(evidence: UrlEvidence, response: WebResponse) -> Step:
     if fault := _dead_redirect(evidence, response):
         return failed(RESPONSE, fault)
     if is_unrouted(evidence, response):
-        return unknown(RESPONSE, f"{text}, its own response for requests without a route" if response.status else text)
+        return unknown(RESPONSE, f"{text}, its default when no routing rule matches" if response.status else text)
     if http.is_served(response):
         return passed(RESPONSE, text, ms=response.ms)
     if fault := _not_forwarded(evidence, response):
@@ -366,7 +365,11 @@ def _dead_redirect(evidence: UrlEvidence, response: WebResponse) -> NetworkFault
 
 
 def _not_forwarded(evidence: UrlEvidence, response: WebResponse) -> NetworkFault | None:
-    """Reports a problem if Traefik did not forward the request because of a failing health check or a middleware."""
+    """Explains why Traefik answered a request itself instead of forwarding it to the backend.
+
+    Recognises two causes: a failing health check, and a middleware that rejects the request or fails. Otherwise returns
+    ``None``.
+    """
     route = evidence.route
     if route is None or evidence.forwarding.address:
         return None
@@ -391,7 +394,10 @@ def _not_forwarded(evidence: UrlEvidence, response: WebResponse) -> NetworkFault
 
 
 def proxy_remarks(evidence: UrlEvidence) -> Iterator[NetworkFault]:
-    """Yields warnings for a URL that works: problems with routes or backend tasks that may make other requests fail."""
+    """Yields warnings about the proxy's routes and the backend's tasks, for a URL whose test request succeeded.
+
+    These problems may make other requests fail.
+    """
     for route in (chosen_route(evidence.routes, evidence.request), ignored_route(evidence.routes, evidence.request)):
         yield from (one.fault for one in (route.problems if route is not None else ()) if one.certain)
     yield from filter(None, [_route_conflict(evidence)])

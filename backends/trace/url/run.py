@@ -24,9 +24,12 @@ _MAX_NODES = 16
 
 
 def url_nodes(snapshot: Snapshot, url: TracedUrl, source: Key | None) -> list[str]:
-    """Returns the IDs of the nodes that must be inspected to test ``url``: the client's, the proxy's and the backend's.
+    """Returns the IDs of the nodes that must be inspected to test a URL.
 
-    The client's node comes first. Raises ``LookupError`` if the source no longer exists.
+    These are the nodes of the client, the proxy and the backend. The client's node comes first.
+
+    ``source`` identifies the client, such as a service or container. ``None`` means the node that dnet-tui is connected
+    to. Raises ``LookupError`` if the client no longer exists.
     """
     index, client = relations(snapshot), _client(snapshot, source)
     keys = [front[0]] if (front := publisher(snapshot, url.port, None)) else []
@@ -44,10 +47,10 @@ def url_nodes(snapshot: Snapshot, url: TracedUrl, source: Key | None) -> list[st
 
 
 async def trace_url(cluster: Cluster, url: TracedUrl, source: Key | None = None) -> TraceReport:
-    """Sends an HTTP request to ``url``, and reports each step on its way to the task that serves it.
+    """Sends an HTTP request to a URL, and reports each step from the client to the task that serves the request.
 
-    The request is sent from ``source``, or by default from the manager that dnet-tui is connected to. Raises
-    ``LookupError`` if the source no longer exists.
+    ``source`` identifies the client, such as a service or container. By default, the client is the manager that
+    dnet-tui is connected to. Raises ``LookupError`` if the client no longer exists.
     """
     started, snapshot = time.monotonic(), cluster.snapshot
     client, key = _client(snapshot, source), source or Key(Kind.NODE, snapshot.node_id)

@@ -46,7 +46,8 @@ def footer(
 ) -> Line:
     """Renders the footer, which shows the key hints for the focused pane.
 
-    ``kind`` is the type of object that the keys act on, such as a service. ``without`` are IDs of actions to omit.
+    ``kind`` is the type of object that the keys act on, such as a service. The set ``without`` holds the IDs of actions
+    to hide.
     """
     gap = "   " if width >= _WIDE else "  "
     right = _right_hints(keymap)
@@ -104,10 +105,13 @@ def mode_footer(
 ) -> Line:
     """Renders the footer of a page that has its own key bindings, such as a form.
 
-    It shows at most eight key hints: the page's keys, then help and back. Labels are shortened if space is tight.
+    The footer shows at most eight key hints: the page's keys, then help and back. Their labels are shortened if space
+    is tight.
 
-    ``labels`` replaces the labels of actions, and ``without`` holds the IDs of actions to hide. ``leave`` is the label
-    of the back key; pass an empty string if the page binds that key itself.
+    - ``typed``: whether the user is entering text on the page.
+    - ``labels``: custom labels, by action ID.
+    - ``without``: the IDs of actions to hide.
+    - ``leave``: the label of the back key. Pass an empty string if the page binds that key itself.
     """
     groups: dict[str, list[ActionSpec]] = {}
     for action in sorted(keymap.mode_keys.of(modes), key=lambda action: action.footer):

@@ -38,9 +38,10 @@ class KeyConflict(Struct, frozen=True):
 
 
 def availability(action: ActionSpec, context: ActionContext) -> Applies:
-    """Returns ``True`` if an action can run now, or else a reason, such as ``this session is read-only``.
+    """Returns ``True`` if an action can run now. Otherwise returns the reason, such as ``this session is read-only``.
 
-    Actions rely on this to enforce read-only mode, and to reject several selected rows if they can handle only one.
+    This function enforces read-only mode. It also refuses a single-row action if several rows are marked. The actions
+    do not repeat these checks.
     """
     if context.ui.is_replay and (refusal := replay_refusal(action)):
         return refusal
@@ -122,9 +123,9 @@ class Keymap:
 
     @property
     def dock_key(self) -> str:
-        """The key to show in hints for moving the focus to the shell and log panes (the dock), such as ``^]``.
+        """The shortcut that focuses the shell and log panes (the dock), as shown in hints, such as ``^]``.
 
-        If the user has bound that key to something else, this is the command ``:dock``.
+        If there is no such shortcut, the value is the equivalent command, ``:dock``.
         """
         return self.key(PREFIX) or ":dock"
 
@@ -143,8 +144,8 @@ class Keymap:
     def resolve(self, key: str, *, view: str, kind: Kind | None = None, pane: str = "list") -> ActionSpec | None:
         """Returns the action bound to a key, or ``None``.
 
-        ``key`` is Textual's name for it, such as ``ctrl+s``. The action depends on the current view, the focused pane
-        and the ``kind`` of Docker object in the selected row.
+        ``key`` is the key's name in Textual, such as ``ctrl+s``. The action depends on the current view and the focused
+        pane. It also depends on ``kind``, the type of Docker object in the selected row.
         """
         candidates = [
             action
@@ -238,7 +239,7 @@ def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: 
     if not all(label in action.title for action in actions):
         label = display(key)
     if typed := _docker_equivalent(name, kind):
-        return f"{label}: no key for that here; use :{typed}"
+        return f"{label}: no shortcut in this view; use :{typed}"
     kinds = frozenset[Kind]().union(*(action.kinds for action in actions))
     if kinds and kind not in kinds:
         if len(kinds) > _MAX_KINDS:
@@ -303,7 +304,10 @@ def _apply_bindings(
 
 
 def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, object]) -> tuple[ActionSpec, ...]:
-    """Unbinds the default key of a ``low_priority`` action if the user has bound that key to another action."""
+    """Removes an action's default key if the user has bound that key to another action.
+
+    This applies only to actions with ``low_priority`` set. For other actions, such a binding is reported as a conflict.
+    """
     lost = {
         (later.id, key)
         for first, second, key, _ in _pairs(actions)
@@ -386,7 +390,10 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """Like ``_shared_view``, for when either action works only in a UI mode, such as an open dropdown."""
+    """Returns the name of a view where the two actions would clash if bound to the same key; empty if there is none.
+
+    At least one of the actions must be limited to a UI mode, such as an open dropdown.
+    """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""
     mode, other = (MODES[first.mode], second) if first.mode else (MODES[second.mode], first)

@@ -78,8 +78,8 @@ def link_summary(ctx: RenderContext, *, short: bool = False) -> str:
 def held_questions(ctx: RenderContext) -> set[Question]:
     """Returns the pending SSH prompts (host key, password) that must not be shown yet.
 
-    They belong to nodes that SSH could not reach without user input. The prompts stay hidden until the user chooses SSH
-    for those nodes, rather than dnet-tui's relay service (a temporary swarm service).
+    If SSH to a node needs user input, the user first chooses how to connect: over SSH, or through dnet-tui's relay
+    service (a temporary swarm service). The node's prompts stay hidden until the user chooses SSH.
     """
     node_ids = (*blocked_nodes(ctx), *linked_nodes(ctx)) if ctx.ssh_prompts else ()
     questions = (question_of(ctx.access_status[node_id], ctx) for node_id in node_ids)
@@ -90,13 +90,13 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
     """Formats the status of dnet-tui's connection to a node.
 
     Examples: ``● this engine``, ``● ssh deploy``, ``● ssh via manager-1``, ``✗ host key changed``, ``? no response,
-    6m``, ``◐ connecting``, ``▲ needs a passphrase``, ``● relay, overlay``.
+    6m``, ``◐ connecting``, ``▲ needs a passphrase``, ``● relay (overlay)``.
     """
     if node.id == ctx.snapshot.node_id:
         return state("ready", "this engine")
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:
-        return (("via the managers", "muted"),)
+        return (("manager data only", "muted"),)
     if access_status is not None and access_status.relay is not None:
         return _relay_line(link, access_status.relay, ctx)
     if access_status is not None and access_status.obstacle is not None and access_status.obstacle.step == "key":
@@ -111,7 +111,7 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def _relay_line(link: Link, relay: RelayStatus, ctx: RenderContext) -> Line:
-    label = "relay, overlay" if relay.route == "overlay" else "relay"
+    label = "relay (overlay)" if relay.route == "overlay" else "relay"
     if relay.phase == "failed":
         return state("unreachable", f"relay: {relay.reason or 'failed'}")
     if link.state is LinkState.LIVE:
@@ -270,10 +270,12 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
 
 
 def link_notes(ctx: RenderContext, *, linked: bool = False) -> list[Line]:
-    """Returns a notice that says how many nodes SSH cannot reach, and which key to press to connect to them.
+    """Returns notices about the nodes that SSH cannot reach.
 
-    With ``linked``, another notice says how many nodes are reached through dnet-tui's relay service (a temporary swarm
-    service). Notices that do not apply are omitted.
+    The first notice gives their number, and the key to press to connect to them.
+
+    If ``linked`` is true, a second notice counts the nodes that are connected through dnet-tui's relay service (a
+    temporary swarm service). A notice is omitted if its count is zero.
     """
     rows: list[Line] = []
     if blocked := len(blocked_nodes(ctx)):
@@ -334,10 +336,10 @@ def _relay(sheet: Sheet, node: Node, access_status: NodeAccessStatus, relay: Rel
         sheet.fact("fix", access_status.problem.hint)
     sheet.fact("route", relay.route or "")
     sheet.fact("service", relay.service)
-    sheet.fact("image", f"{relay.image}, reused from the node" if relay.image else "")
+    sheet.fact("image", f"{relay.image}, already on the node" if relay.image else "")
     sheet.fact("key", relay.fingerprint)
     if access_status.obstacle is not None:
-        sheet.fact("no ssh", access_status.obstacle.reason)
+        sheet.fact("ssh error", access_status.obstacle.reason)
         sheet.fact("", (access_status.obstacle.fix, "muted"))
 
 
@@ -396,7 +398,10 @@ def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus
 
 
 def target_of(access_status: NodeAccessStatus | None) -> SshTarget | None:
-    """Returns the SSH destination (user, host, port) of a node's connection, or else the first destination to try."""
+    """Returns the SSH destination (user, host, port) of a node's current or most recent connection.
+
+    If no connection has been attempted yet, returns the destination that will be tried first.
+    """
     if access_status is None:
         return None
     return access_status.link.target if access_status.link is not None else next(iter(access_status.targets), None)
@@ -446,7 +451,8 @@ def login_rows(
 ) -> list[Line]:
     """Renders a node's SSH status and settings.
 
-    ``trying`` is the progress message of a running test login, and ``tested`` is the result of a finished one.
+    The user can test the settings with a trial login. While that test runs, the argument ``trying`` holds its progress
+    message. Afterwards, the argument ``tested`` holds its result.
     """
     sheet = Sheet(ctx, cells, label=11)
     if trying:
@@ -458,7 +464,7 @@ def login_rows(
     target = target_of(access_status)
     if access_status is not None and access_status.relay is not None:
         if access_status.obstacle is not None:
-            sheet.fact("no ssh", access_status.obstacle.reason)
+            sheet.fact("ssh error", access_status.obstacle.reason)
             sheet.fact("fix", access_status.obstacle.fix)
         sheet.gap()
         sheet.note(

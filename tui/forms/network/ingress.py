@@ -43,7 +43,11 @@ async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def _without_old(view: FormView) -> Snapshot:
-    """Returns the cluster state without the current ingress network, so that the new one does not conflict with it."""
+    """Returns the cluster state with the current ingress network removed.
+
+    The form validates the new ingress network against this state. Otherwise the new network would conflict with the one
+    that it replaces.
+    """
     snapshot = view.ctx.snapshot
     old = ingress_of(snapshot)
     return after_remove(NetworkRemove(names=(old.id,)), snapshot) if old is not None else snapshot

@@ -17,11 +17,12 @@ from tui.screens.change.protocol import ChangeUi
 async def start_one_off(
     ui: ChangeUi, service: Key, request: ExecRequest, on_answer: Callable[[], None]
 ) -> OneOff | None:
-    """Starts a temporary copy of ``service`` in which to run the command ``request``, after asking the user to confirm.
+    """Asks the user for confirmation, then starts a temporary copy of a service for running a command.
 
-    Returns ``None`` if the user declines. Calls ``on_answer`` when the confirmation dialog closes.
+    ``request`` describes the command. ``on_answer`` is called when the confirmation dialog closes. Returns ``None`` if
+    the user declines.
 
-    The caller must run ``request`` in the returned copy, and remove the copy afterwards. If this function raises
+    The caller must run the command in the returned copy, and remove the copy afterwards. If this function raises
     ``BackendError`` or is cancelled, there is nothing to remove.
     """
 

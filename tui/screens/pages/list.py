@@ -50,10 +50,11 @@ class ListPage(Page):
     def __init__(
         self, location: Location, spec: TableSpec[Any], table_of: Callable[[Location], TableSpec[Any]] | None = None
     ) -> None:
-        """Creates a page that shows the table ``spec``.
+        """Creates a page that shows the table defined by ``spec``.
 
-        ``table_of`` is passed only for the one instance that all plain list views share. It returns the table for a
-        given view, such as services or nodes. Subclasses omit it and always show ``spec``.
+        The ordinary list views, such as services and nodes, share a single ``ListPage``. That page is given
+        ``table_of``, a function that returns the table definition for each view. Subclasses omit this function and
+        always show the same table.
         """
         super().__init__(location, "list" if table_of else "")
         self.spec, self._table_of = spec, table_of
@@ -120,7 +121,7 @@ class ListPage(Page):
     # The list
 
     def show_state(self) -> None:
-        """Shows on the table whether its data is out of date, still loading or unavailable.
+        """Updates the table's appearance if its data is out of date, still loading or unavailable.
 
         Outdated rows are dimmed. Placeholder rows appear during loading. If the data is unavailable, a message gives
         the reason, such as that the node is not a manager.
@@ -348,7 +349,7 @@ class ListPage(Page):
         return News.OUTPUT if fresh else News.NONE
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """Returns the definition of the table to show at ``location``, such as the table of services."""
+        """Returns the table definition for the view that ``location`` points to, such as the list of services."""
         return self._table_of(location) if self._table_of else self.spec
 
     # Queried by the screen
@@ -413,7 +414,7 @@ class ListPage(Page):
         return interest_of(self.spec, self.location, near, self.table.cursor_key, snapshot)
 
     def _near(self) -> Sequence[Key]:
-        """Returns the keys of the rows within one screen above and below the cursor."""
+        """Returns the identifiers of the rows that are at most one screen above or below the cursor."""
         keys, height = self.table.keys, max(1, self.table.size.height)
         cursor = self.table.cursor_key
         at = next((index for index, key in enumerate(keys) if key == cursor), 0)
@@ -502,7 +503,7 @@ class ListPage(Page):
     # Widget messages
 
     def on_resource_table_row_highlighted(self, message: ResourceTable.RowHighlighted) -> None:
-        """Updates the detail pane after a short delay."""
+        """Updates the detail pane shortly after the cursor has moved to another row."""
         message.stop()
         if not self._following:
             self._following = True

@@ -1,4 +1,7 @@
-"""The page that shows an interactive shell in an embedded terminal, as a tab in the dock (the shell and log panes)."""
+"""The page that shows an interactive shell in an embedded terminal.
+
+The page is a tab in the dock, the area of the screen that holds the shell and log panes.
+"""
 
 from __future__ import annotations
 
@@ -108,10 +111,11 @@ class TerminalPage(TextPage):
 
     @property
     def interest(self) -> Interest:
-        """The cluster data that this page needs kept up to date; none while the shell is running.
+        """The cluster data that must be kept up to date for this page.
 
-        After the shell has ended, the page needs the state of the shell's task or container. It uses that to explain
-        why the shell ended, and to find the replacement task for a new shell.
+        While the shell is running, the page needs no data. After the shell has ended, the page needs the state of the
+        shell's task or container. It uses that state to explain why the shell ended, and to find the replacement task
+        for a new shell.
         """
         target = self.shell.target
         if self.shell.end is None or target.key.kind is Kind.NODE:
@@ -137,9 +141,11 @@ class TerminalPage(TextPage):
     def set_keys(self, prefix_presses: int | None, *, typing: bool) -> None:
         """Updates the shell's cursor and key hints after the keyboard focus has moved.
 
-        ``typing`` says whether key presses now go to this shell. ``prefix_presses`` is how many times the user must
-        press the prefix key (as in tmux) before a command key, such as "close tab", applies to this tab. It is ``None``
-        if the user must switch to this tab first.
+        ``typing`` says whether key presses now go to this shell.
+
+        As in tmux, a command such as "close tab" is typed after a prefix key. ``prefix_presses`` is how often the
+        prefix key must be pressed for a command to reach this tab. ``None`` means that the user must switch to this tab
+        first.
         """
         self.view.typing, self._prefix_presses = typing and self.shell.end is None, prefix_presses
         self.show_state()

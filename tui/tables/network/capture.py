@@ -118,12 +118,12 @@ def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence
         rows.append(line(bullet("look"), f"{name}: {problem.removeprefix(f'{name}: ')}"))
     if cells >= _NARROW:
         rows.insert(0, BLANK)
-        rows.append(line((f"{'Captured at':<24}{'NODE':<16}{'PACKETS':>9}{'MISSED':>9}", "faint")))
+        rows.append(line((f"{'CAPTURE POINT':<24}{'NODE':<16}{'PACKETS':>9}{'NOT CAPTURED':>14}", "faint")))
         for id, name in connections.containers.items():
             node = ctx.snapshot.node_name(capture.nodes[id])
             missed = connections.missed[id]
             counts = line(
-                f"{number(connections.captured[id]):>9}", (f"{number(missed):>9}", "warn" if missed else "muted")
+                f"{number(connections.captured[id]):>9}", (f"{number(missed):>14}", "warn" if missed else "muted")
             )
             rows.append(line(f"{name[:22]:<24}", (f"{node[:14]:<16}", "muted"), counts))
     elif missed := sum(connections.missed.values()):
