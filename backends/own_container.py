@@ -1,7 +1,7 @@
-"""Detects whether dnet-tui runs in a container, and what it can access on the host, e.g. the Docker socket.
+"""Detects whether dnet-tui runs in a container, and which host resources it can access, e.g. the Docker socket.
 
-In the dnet-tui image, ``entrypoint.sh`` lists what is accessible in the environment variable ``DNET_TUI_CONTAINER``. If
-that variable is unset, everything counts as accessible.
+The image's ``entrypoint.sh`` sets the environment variable ``DNET_TUI_CONTAINER`` to a list of the accessible
+resources. If that variable is unset, every resource counts as accessible.
 """
 
 from __future__ import annotations
@@ -44,10 +44,10 @@ def inside() -> bool:
 
 
 def missing(part: HostResource) -> str:
-    """Returns advice if dnet-tui runs in a container that lacks a host resource, such as the Docker socket.
+    """Returns advice on which ``docker run`` options to add, if dnet-tui's own container lacks a host resource.
 
-    The advice names the ``docker run`` options to add, and has no trailing period. It is empty if ``part`` is
-    available.
+    ``part`` is the resource, such as the Docker socket. The advice has no trailing period. Returns an empty string if
+    the resource is available.
     """
     if not inside() or part.name.lower() in os.environ[_VARIABLE].split():
         return ""
@@ -56,7 +56,10 @@ def missing(part: HostResource) -> str:
 
 
 def hint(part: HostResource) -> str:
-    """Returns advice such as "add --network host to docker run" if dnet-tui's container hides a host resource."""
+    """Returns a sentence that says how to give dnet-tui's own container access to a host resource.
+
+    Returns an empty string if the resource is already available.
+    """
     return missing(part) and f"{missing(part)}."
 
 

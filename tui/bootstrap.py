@@ -82,11 +82,13 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the first cluster connection to open, and whether to fall back to the demo if Docker does not
+        """Returns the first cluster connection to open, and a flag: whether to show the demo if Docker does not
         respond.
 
-        Raises ``UsageError`` if ``--via-swarm`` was given but the user's settings forbid it for one of the contexts on
-        the command line. Raises ``StartError`` if the file given to ``--replay`` cannot be read.
+        ``responses`` holds the endpoint and the API responses that were prefetched at startup, if any.
+
+        Raises ``UsageError`` if the user's settings forbid ``--via-swarm`` for a context on the command line, but that
+        option was given. Raises ``StartError`` if the file given to ``--replay`` cannot be read.
         """
         options = self._options
         if options.replay:
@@ -146,10 +148,10 @@ class Composition:
         return choose_theme(name, self._config, self._options)
 
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None, *, named: bool) -> Session:
-        """Creates a connection to the Docker engine at ``spec``.
+        """Creates a connection to a Docker engine.
 
-        ``named`` is true if the engine was selected at startup rather than opened later in the UI. The ``--via-swarm``
-        option applies only to such engines.
+        Pass ``named=True`` for an engine that was selected at startup, rather than opened later in the UI. The
+        ``--via-swarm`` option applies only to such engines.
         """
         questions = QuestionQueue()
         try:
@@ -238,7 +240,7 @@ def _file_session(options: StartOptions) -> Session:
 
 
 def _demo_routes(cluster: Cluster) -> RouteSource:
-    """Returns the provider of the simulated nodes' IP routing tables, imported lazily to keep startup fast."""
+    """Returns the provider of the simulated nodes' IP routing tables. The import is lazy to keep startup fast."""
     from backends.fake.demo_routes import DemoRoutes
 
     return DemoRoutes(cluster)
@@ -276,7 +278,7 @@ def run(options: StartOptions, startup: Startup) -> int:
     session, demo_if_none = composition.initial_session(startup.requests)
     log_problem = logfile.start_logging(options)
     if startup.error is not None:
-        _log.error("the first paint failed", exc_info=startup.error)
+        _log.error("the startup screen could not be drawn", exc_info=startup.error)
 
     from tui.app.app import Appearance, DnetApp
     from tui.app.shutdown import install_exit_deadline

@@ -16,7 +16,7 @@ METHODS = ("publickey", "keyboard-interactive", "password")
 class SettingSource:
     """One SSH setting and where it came from, such as (``port``, ``2222``, ``~/.ssh/config``).
 
-    If it takes precedence over a value in the SSH config, ``overridden`` holds that value and its source.
+    The setting may override a value in the SSH config. ``overridden`` then gives the SSH config's value and its source.
     """
 
     field: str

@@ -32,8 +32,9 @@ class EquivalentRequest:
 async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> EquivalentRequest:
     """Builds the docker command that would recreate an existing object. Raises ``BackendError``.
 
-    Services and containers are inspected on their engine. Networks and volumes are read from ``cluster.snapshot``. With
-    ``addresses``, the command includes a container's static IP addresses.
+    Services and containers are inspected on their engine. Networks and volumes are read from ``cluster.snapshot``.
+
+    If ``addresses`` is true, the command for a container includes its static IP and MAC addresses.
     """
     if key.kind in (Kind.NETWORK, Kind.VOLUME):
         network, volume = cluster.snapshot.networks.get(key.id), cluster.snapshot.volumes.get(key.id)

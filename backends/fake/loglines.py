@@ -139,14 +139,16 @@ class Log:
         return max(0, int((until - self.start) / self.pace)) if until > self.start else 0
 
     def line(self, number: int) -> Line:
-        """Generates line ``number`` (0-based) of the simulated container's log."""
+        """Generates one line of the simulated container's log. ``number`` is the line's 0-based index."""
         r = random.Random(f"{self._container['Id']}/{number}")
         stream, text = self._make(r, number)
         last = self._failed and self.end is not None and number == self.count(self.end) - 1
         return Line(self.start + (number + 1) * self.pace, stream, text, not last)
 
     def lines(self, since: float, until: float, tail: int | None) -> list[Line]:
-        """Returns the lines between two times, or only the last ``tail`` of them."""
+        """Returns the lines logged between two times. ``tail``, if set, limits the result to that many of the newest
+        lines.
+        """
         last = self.count(until)
         first = self.count(since) if since > self.start else 0
         if tail is not None:

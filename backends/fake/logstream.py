@@ -34,9 +34,9 @@ FindSources = Callable[[], list[LogSource]]
 
 
 def of_tasks(world: World, tasks: Callable[[], Iterable[Obj]]) -> FindSources:
-    """Returns a function that lists the containers of ``tasks`` whose logs can be read.
+    """Returns a function that lists the tasks' containers, to read their logs.
 
-    A container must still exist, be on a ready node and have a log driver other than ``none``.
+    A container is listed only if it still exists, its node's state is ``ready``, and its log driver is not ``none``.
     """
 
     def source(task: Obj, host: FakeHost, container: Obj) -> LogSource:
@@ -97,7 +97,7 @@ class LogFormat:
 def open_log(
     api: Api, request: HttpRequest, find: FindSources, *, tty: bool, swarm: bool = False, final_message: str = ""
 ) -> Stream:
-    """Returns the simulated response to ``docker logs`` or, with ``swarm``, to ``docker service logs``."""
+    """Returns the simulated response to ``docker logs``, or to ``docker service logs`` if ``swarm`` is true."""
     log_format = LogFormat(
         request.flag("stdout"), request.flag("stderr"), request.flag("timestamps"), request.flag("details"), tty
     )
@@ -137,10 +137,12 @@ async def _parts(past: list[bytes], more: AsyncIterator[bytes] | None) -> AsyncI
 async def _follow(
     api: Api, find: FindSources, log_format: LogFormat, until: float, swarm: bool
 ) -> AsyncIterator[bytes]:
-    """Yields log lines as they are written, for ``follow=true``.
+    """Yields log lines as they are written, for a request with ``follow=true``.
 
-    A container's log ends when the container exits. A service log (``swarm``) never ends and includes new tasks. As in
-    real Swarm, a node that has been down sends nothing more to streams that were already open.
+    A container's log ends when the container exits.
+
+    ``swarm`` is true for a service's log, which picks up new tasks and never ends. As in real Swarm, a node that goes
+    down sends nothing more to this stream, even after it recovers.
     """
     flood = api.flood(log_format, find()) if api.flood else None
     sent: dict[str, int] = {}

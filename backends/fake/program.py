@@ -9,10 +9,10 @@ from backends.fake.engine_json import Obj, encode
 
 
 class FakeProgram:
-    """Simulates a script on a node that reads JSON requests on stdin and writes JSON responses to stdout.
+    """Simulates a script that dnet-tui runs on a node.
 
-    Subclasses implement ``respond``, which runs in a background task for each request. Implements
-    ``backends.api.ExecSession``.
+    The script reads JSON requests on stdin and writes JSON responses to stdout. Subclasses implement ``respond``, which
+    runs in a background task for each request. This class implements ``backends.api.ExecSession``.
     """
 
     command = ("simulated",)

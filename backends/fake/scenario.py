@@ -1,4 +1,4 @@
-"""Defines ``Scene``, a running simulation of a swarm. The ``scenes`` package creates its nodes and services."""
+"""Defines ``Scene``, a running simulation of a swarm. The ``scenes`` package builds the simulated swarms."""
 
 from __future__ import annotations
 

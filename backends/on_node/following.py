@@ -1,7 +1,7 @@
-"""Captures a test packet and its reply on every interface that they cross, in several network namespaces at once.
+"""Sends a test packet, and captures the packet and its reply on every interface of several network namespaces.
 
-The packet is recognized by its source port, or for a ping by its ICMP identifier, since NAT and VXLAN preserve both.
-This module calls that number the "mark". It is not a firewall mark.
+The captures show how far the packet got. A test packet is recognized by a number that this module calls the "mark" (not
+a firewall mark). The mark is the source port, or the ICMP identifier of a ping. NAT and VXLAN preserve both.
 """
 
 import contextlib
@@ -32,10 +32,10 @@ _stop = {}  # type: dict[int, threading.Event]
 
 
 def _filter(mark: int, data_port: int) -> "list[tuple[int, int, int, int]]":
-    """Returns a BPF program that captures test packets, as well as all ICMP and ARP packets.
+    """Returns a BPF program that matches dnet-tui's test packets, as well as all ICMP and ARP packets.
 
-    A test packet has a port in the range of ``MARKS`` ports that starts at ``mark``. It is also matched inside VXLAN
-    packets to ``data_port``.
+    A test packet has a port between ``mark`` and ``mark + MARKS - 1``. The program also looks for test packets inside
+    VXLAN packets. ``data_port`` is the UDP port of VXLAN.
     """
     half, byte, header, half_behind, index, equal, mask, jump = 0x28, 0x30, 0xB1, 0x48, 0x01, 0x15, 0x54, 0x05
     lines = [(half, 0xFFFFF000), (equal, _ARP, "yes", ""), (equal, _IP6, "", "four")]  # type: list[Any]
@@ -128,7 +128,7 @@ def _sighting(sock: socket.socket, mark: int, data_port: int) -> "dict[str, Any]
 
 
 class _NamespaceTap:
-    """Captures test packets on all interfaces of one network namespace."""
+    """A packet capture on all interfaces of one network namespace. It records dnet-tui's test packets and ARP."""
 
     def __init__(self, name: str, mark: int, data_port: int) -> None:
         enter(name)
@@ -144,7 +144,8 @@ class _NamespaceTap:
     def add(self, sighting: "dict[str, Any] | None") -> None:
         """Records a captured packet, unless it is a duplicate such as a retransmission.
 
-        The number of records is limited. ARP packets may use only half of them, so that test packets still fit.
+        At most ``_MAX_SIGHTINGS`` packets are recorded. ARP packets are ignored once half that number is reached, to
+        leave room for dnet-tui's test packets.
         """
         if sighting is not None and len(self.sightings) < (
             _MAX_SIGHTINGS if "mark" in sighting else _MAX_SIGHTINGS / 2
@@ -168,9 +169,10 @@ class _NamespaceTap:
 
 
 def follow(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Captures test packets in each of ``request["namespaces"]``, until ``unfollow`` is called.
+    """Captures dnet-tui's test packets (see ``send``) in each of ``request["namespaces"]``.
 
-    Returns the fields of ``FollowResult``.
+    Runs until ``unfollow`` is called, and returns the fields of ``FollowResult``. If ``request["limit"]`` seconds pass
+    first, the result is empty.
     """
     mark, data_port, captures = request["mark"], request["data_port"], []
     stop, end = _stop.setdefault(mark, threading.Event()), time.monotonic() + request["limit"]
@@ -204,9 +206,10 @@ def unfollow(request: "dict[str, Any]") -> "dict[str, Any]":
 
 
 def send(request: "dict[str, Any]") -> "dict[str, Any]":
-    """Sends a test packet up to ``request["attempts"]`` times, and stops at the first attempt that fails.
+    """Sends a TCP, UDP or ping packet to test a network path. Returns the fields of ``SentPacket``.
 
-    Each attempt uses a different source port or ping identifier (its "mark"). Returns the fields of ``SentPacket``.
+    To catch intermittent loss, the test is repeated until it fails, at most ``request["attempts"]`` times (0 means
+    once). Each attempt uses a different source port or ping identifier, by which the packet captures recognize it.
     """
     host, protocol, limit = request["destination"], request["protocol"], request["limit"]
     family, result = socket.AF_INET6 if ":" in host else socket.AF_INET, ""

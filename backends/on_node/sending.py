@@ -22,11 +22,13 @@ MAX_HOSTS, MAX_RESOLV_CONF, MAX_ENTRIES = 1 << 20, 64 << 10, 64
 
 
 def ping(hosts: "list[str]", size: int, limit: float, count: int, mark: int = 0) -> "list[dict[str, Any]]":
-    """Pings each host with don't-fragment packets of ``size`` bytes, including headers.
+    """Pings each host with don't-fragment packets. Returns a dict of ``responses.PingResult`` fields for each host.
 
-    Tries up to three times. If ``count`` is set, sends that many pings instead, to measure packet loss. Returns one
-    dict per host, with the fields of ``responses.PingResult``. The hosts are all IPv4 or all IPv6. ``mark`` is the
-    pings' identifier.
+    The hosts must be all IPv4 or all IPv6. ``size`` is the packet size in bytes, including headers. ``limit`` is the
+    timeout in seconds. ``mark`` is the ICMP identifier; 0 picks a random one.
+
+    If ``count`` is 0, each host is pinged until it replies, at most three times. Otherwise ``count`` is the number of
+    pings to send, to measure packet loss.
     """
     if ":" in hosts[0]:
         sock = socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6)
@@ -94,9 +96,9 @@ def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, res
 
 
 class ResolverConfig:
-    """A container's resolver settings and its hosts file entries for ``names``.
+    """The settings in a container's ``/etc/resolv.conf`` and ``/etc/hosts``.
 
-    ``root`` is the path of the container's root directory.
+    ``root`` is the path of the container's root directory. ``names`` lists the host names to look up in ``/etc/hosts``.
     """
 
     def __init__(self, root: str, names: "list[str]") -> None:

@@ -1,6 +1,6 @@
 """Starts the network probe, dnet-tui's diagnostic script, on each node.
 
-The script needs root. If the user is not root on the node, it uses ``sudo`` or runs in a temporary privileged
+The script needs root. If the user is not root on the node, the script runs with ``sudo`` or in a temporary privileged
 container.
 """
 
@@ -40,9 +40,9 @@ class PrivilegeMethod(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NodeAccess:
-    """Whether dnet-tui can run its network inspection program (the probe) as root on a node.
+    """Whether dnet-tui can run its network diagnostic script as root on a node.
 
-    ``method`` says how it got root. If it could not, ``problem`` says why.
+    On success, ``method`` says how the script became root. On failure, ``problem`` gives the reason.
     """
 
     node_id: str
@@ -79,16 +79,17 @@ class OneShotTasks(Protocol):
     """Runs diagnostics in temporary swarm tasks, on nodes where the user has allowed dnet-tui to start tasks."""
 
     def needs_one_shots(self, node_id: str) -> bool:
-        """Returns whether temporary swarm tasks are the only way left to examine a node.
+        """Returns whether a node can be examined only by running each diagnostic as a separate swarm task.
 
-        That is so if the user has allowed dnet-tui to start tasks on the node, and every attempt to connect to the node
-        through such a task has failed.
+        That is so if the user has allowed dnet-tui's relay service (a swarm service for reaching nodes without SSH) on
+        the node, but the relay cannot connect back to the manager.
         """
 
     def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
-        """Runs the script in ``input`` in a temporary privileged container on a node, and yields its output.
+        """Runs a shell script in a temporary privileged container on a node, and yields the script's output.
 
-        The container's command is ``SHELL_LINE``, with ``input`` as its stdin. Raises ``BackendError``.
+        ``input`` is sent to the shell's stdin. The shell executes its first line, which may read the rest. Raises
+        ``BackendError``.
         """
 
 
@@ -116,20 +117,22 @@ class NodeProbePool:
         return self._sudo(node_id)
 
     async def probe(self, node_id: str) -> NodeProgram:
-        """Returns a client for the network diagnostics script on a node, starting the script if needed.
+        """Returns a client for the network diagnostic script on a node. Starts the script if it is not running.
 
-        Raises ``NeedsHelper`` if that needs a privileged container that the user has not allowed. Raises
-        ``BackendError`` for other failures.
+        Raises ``NeedsHelper`` if the script can get root only in a privileged container, and the user has not allowed
+        one. Raises ``BackendError`` for other failures.
         """
         return (await self._get_or_connect(node_id))[0]
 
     async def request(
         self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
     ) -> _Response | None:
-        """Sends a request to dnet-tui's network diagnostic script on a node.
+        """Sends a request to dnet-tui's network diagnostic script on a node, and returns the response.
 
-        ``do`` names the operation, such as ``resolve``, and ``values`` are its arguments. Returns the response as an
-        instance of ``kind``, or ``None`` on failure or after ``timeout`` seconds.
+        ``do`` is the name of the operation, such as ``"resolve"``. ``values`` holds the operation's arguments. ``kind``
+        is the class of the response.
+
+        Returns ``None`` if the request fails or times out.
         """
         try:
             async with asyncio.timeout(timeout):
@@ -186,9 +189,9 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Starts the diagnostic script on a node, or pings it if running. Returns how it became root, e.g. by sudo.
+        """Makes sure that the diagnostic script runs on a node. Returns how the script became root, e.g. with sudo.
 
-        The ping is needed because a dead connection can still look open.
+        A script that is already running is pinged, because a dead connection can still look open.
         """
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)
@@ -225,7 +228,8 @@ class NodeProbePool:
         engine = await self._cluster.engine_at(node_id)
         if not self.helpers:
             raise NeedsHelper(
-                f"{name}: {why}.", hint="A helper container can inspect the node, but is equivalent to root access."
+                f"{name}: {why}.",
+                hint="dnet-tui can inspect the node from a temporary helper container, which has root access.",
             )
         program, _ = await _start_probe(await helper.start(engine, ("sh", "-c", SHELL_LINE)), name, sudo=False)
         return program, PrivilegeMethod.HELPER

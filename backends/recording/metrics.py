@@ -36,7 +36,7 @@ _LOAD_FIELDS = msgspec.structs.fields(Load)
 def add_sample(chunk: Chunk, node_id: str, time: int, load: NodeLoad | None) -> None:
     """Appends one sample of a node's metrics to ``chunk``, a batch of entries to be stored.
 
-    A ``load`` of ``None`` records that the node has stopped reporting metrics.
+    ``load`` holds the metrics. Pass ``None`` to record that the node has stopped reporting metrics.
     """
     chunk.add(encode((node_id, _NODE)), time, encode(replace(load, containers={})) if load else REMOVED)
     if load is None or not load.containers:
@@ -49,9 +49,10 @@ def add_sample(chunk: Chunk, node_id: str, time: int, load: NodeLoad | None) -> 
 
 
 def _rounded(numbers: Sequence[float]) -> bytes:
-    """Encodes each number in two bytes, the upper half of its 32-bit float.
+    """Encodes each number in two bytes, by dropping the two least significant bytes of its 32-bit float.
 
-    All the high bytes come first, then all the low bytes, because the high bytes are similar and compress well.
+    The result holds the first byte of every number, followed by the second byte of every number. The first bytes are
+    similar, so this order compresses well.
     """
     floats = array("f", numbers)
     if sys.byteorder == "little":
@@ -84,7 +85,10 @@ class StoredSample:
 
     @cached_property
     def node(self) -> NodeLoad | None:
-        """The node's own metrics, without its containers'; ``None`` if the node had stopped reporting metrics."""
+        """The metrics of the node itself, without those of its containers.
+
+        ``None`` if this sample only records that the node stopped reporting metrics.
+        """
         return decode(NodeLoad, self.stored[_NODE]) if self.stored.get(_NODE) else None
 
     @cached_property
@@ -135,7 +139,10 @@ def samples_of(chunks: Iterable[Chunk]) -> Mapping[str, Sequence[StoredSample]]:
 
 
 def thinned(chunk: Chunk) -> Chunk:
-    """Downsamples metrics to one sample per node and ``THINNED_INTERVAL``, keeping the peak values of each interval."""
+    """Downsamples each node's metrics to one sample every five minutes (``THINNED_INTERVAL``).
+
+    Each new sample holds the peak values of its interval.
+    """
     result = Chunk()
     for node_id, samples in samples_of([chunk]).items():
         for group in _intervals(samples):

@@ -55,10 +55,12 @@ _CHECK_AFTER = 60_000
 
 
 class RecordingWriter:
-    """Writes a recording, and holds its lock. All data is redacted, and buffered until ``flush`` or ``close``.
+    """Writes a cluster's history to a recording file, and holds the file's lock. Not thread-safe.
 
-    Any method may raise ``RecordingError``. The buffered state is then lost, but the writer stays usable: the next
-    ``write`` starts a new recorded period. Not thread-safe.
+    Secrets are redacted from all data. The data is buffered until ``flush`` or ``close``.
+
+    Any method may raise ``RecordingError``. The buffered state is then lost, which leaves a gap in the recording. The
+    writer stays usable: recording resumes with the next ``write``.
     """
 
     def __init__(
@@ -69,9 +71,10 @@ class RecordingWriter:
         *,
         report: Callable[[str], None] = lambda _: None,
     ) -> None:
-        """Locks the recording at ``path``.
+        """Locks the recording file at ``path``.
 
-        ``report`` is called with a message for the user whenever an unusable file is renamed to start a new one.
+        If the file turns out to be unusable, the writer renames it and starts a new file. It then calls ``report`` with
+        a message for the user.
         """
         self.path, self._name, self._limits, self._report = path, name, limits, report
         self._max_growth = limits.size // 16
@@ -133,20 +136,21 @@ class RecordingWriter:
 
     @property
     def _target_size(self) -> int:
-        """The size in bytes to which the file is trimmed.
+        """The size in bytes to which the recording file is trimmed.
 
-        It is below the size limit, to leave room for new rows and for SQLite's write-ahead log, which grows by the
-        amount of data that is deleted.
+        The target is below the size limit, to leave room for new rows and for SQLite's write-ahead log. Trimming itself
+        needs such room, because the log grows by as much data as is deleted.
         """
         return self._limits.size - 3 * self._max_growth // 2 - min(2 * self._max_growth, 16_000_000)
 
     def write(
         self, at: float, snapshot: Snapshot, events: Iterable[Event] = (), alarms: Sequence[Alarm] | None = None
     ) -> None:
-        """Records the cluster's state and metrics at time ``at``, and the Docker events since the previous call.
+        """Records the cluster's state and metrics, and the Docker events since the previous call.
 
-        The time since the previous call counts as recorded, unless ``interrupt`` was called. If ``alarms`` is ``None``,
-        the recorded alarms stay unchanged.
+        ``at`` is the timestamp to record. If ``alarms`` is ``None``, the recorded alarms stay unchanged.
+
+        The recording is continuous from one call to the next. To leave a gap, call ``interrupt`` in between.
         """
         try:
             with self._recovering():
@@ -175,16 +179,16 @@ class RecordingWriter:
         self._add_metrics(snapshot.load)
 
     def _monotonic(self, clock: int) -> int:
-        """Converts the system time ``clock`` (in milliseconds) to a recording time that never goes backwards.
+        """Converts the system time to a recording time that never goes backwards. Both are in milliseconds.
 
-        If the system clock is set back, the recording time advances at half speed until the clock catches up. If it is
-        set back by more than ``_MAX_STEP_BACK``, a new file is started.
+        If the system clock is set back, the recording time advances at half speed until the clock catches up. If the
+        clock is set back by more than ``_MAX_STEP_BACK``, a new recording file is started.
         """
         self.open()
         if self._time - clock > _MAX_STEP_BACK:
             self._flush()
             minutes = (self._time - clock) // 60_000
-            self._set_aside("earlier", f"The clock is {minutes} minutes behind the end of {self.path}.")
+            self._set_aside("earlier", f"{self.path} has entries {minutes} minutes ahead of the system clock.")
             self.open()
         passed, self._clock = max(0, clock - self._clock) if self._clock else 0, clock
         return clock if clock >= self._time else self._time + passed // 2
@@ -231,8 +235,10 @@ class RecordingWriter:
                 yield stored.pop(id)[0], REMOVED
 
     def _encoded(self, value: object) -> bytes:
-        """Redacts and encodes a value. Returns ``REMOVED`` if it exceeds ``MAX_VALUE`` bytes, which readers would
-        reject.
+        """Redacts and encodes a value for the recording.
+
+        Returns the marker ``REMOVED`` instead if the result exceeds ``MAX_VALUE`` bytes, because such a large value
+        could not be read back.
         """
         data = encode(self._redacted(value))
         return data if len(data) <= MAX_VALUE else REMOVED
@@ -272,8 +278,9 @@ class RecordingWriter:
             add_sample(self._pending[values.METRICS], node_id, self._time, load)
 
     def keep_events(self, at: float, events: Iterable[Event]) -> None:
-        """Buffers the newest Docker events in memory while the file cannot be written, to store them once writing
-        resumes.
+        """Buffers Docker events in memory while the recording file cannot be written.
+
+        The events are stored once writing resumes. If the buffer fills up, the oldest events are dropped.
         """
         self._add_events(events, max(self._time, milliseconds(at)))
         waiting = self._pending[values.EVENTS]
@@ -289,21 +296,25 @@ class RecordingWriter:
                 self._unmerged_size += len(value)
 
     def write_traffic(self, traffic: Traffic, *, by_task: bool) -> None:
-        """Records the cluster's network connections, with the timestamp of the last ``write``."""
+        """Records the cluster's network connections, with the timestamp of the latest call to ``write``.
+
+        ``by_task`` is true if the connections are grouped by task rather than by service.
+        """
         if self._in_span:
             self._add(values.TASK_TRAFFIC if by_task else values.TRAFFIC, b"", self._encoded(traffic))
 
     def write_last_lines(self, task_id: str, lines: Sequence[str], environment: Sequence[str] = ()) -> None:
         """Records the last log lines of a failed task.
 
-        ``environment`` holds the task's variables and command line. Secrets found there are redacted from the lines.
+        ``environment`` holds the task's environment variables and command line. Any secret that appears in
+        ``environment`` is redacted from the log lines.
         """
         value = encode(redacted_lines(lines, environment))
         if self._in_span and len(value) <= MAX_VALUE:
             self._add(values.LOG + task_id, b"", value)
 
     def interrupt(self) -> None:
-        """Ends the current recorded period. The time from the last ``write`` to the next counts as not recorded."""
+        """Starts a gap in the recording. The gap lasts from the previous call to ``write`` until the next call."""
         self.flush()
         self._in_span = False
 
@@ -334,8 +345,9 @@ class RecordingWriter:
         self._pending.clear()
 
     def _check(self) -> None:
-        """Checks that the file is still readable. It uses a new connection, since the writer's page cache would hide
-        damage.
+        """Checks that the recording file is still readable.
+
+        Opens a new SQLite connection, because the page cache of the writer's own connection would hide damage.
         """
         self._checked_at = self._time
         with contextlib.closing(Database.for_reading(self.path)) as reader, reader.transaction():
@@ -361,8 +373,10 @@ class RecordingWriter:
             raise
 
     def _make_room(self, database: Database, error: RecordingFull) -> None:
-        """Deletes the oldest recorded data after a write has hit the size limit. Does nothing if the disk is nearly
-        full.
+        """Deletes the oldest recorded data after a write has failed for lack of space.
+
+        Does nothing if the disk is nearly full, since the cause may then be the disk rather than the recording's size
+        limit.
         """
         with contextlib.suppress(RecordingError, OSError):
             if shutil.disk_usage(self.path.parent).free > self._limits.size:
@@ -370,9 +384,10 @@ class RecordingWriter:
                 compaction.delete_oldest(database, 0, compaction.used_bytes(database) - 1)
 
     def _set_aside(self, suffix: str, reason: str) -> None:
-        """Renames an unusable recording by appending ``suffix``, so that a new one can start, and tells the user.
+        """Renames an unusable recording file to make way for a new recording, and tells the user.
 
-        An older file with the same suffix is overwritten, so that such files cannot fill the disk.
+        ``suffix`` is appended to the file's name. An existing file with the resulting name is overwritten, so that
+        renamed recordings cannot fill the disk.
         """
         self._close_file()
         aside = self.path.with_name(f"{self.path.name}.{suffix}")

@@ -1,4 +1,8 @@
-"""Tries to connect a node's relay task over each network (host, overlay), without waiting for a timeout in between."""
+"""Finds a network (host or overlay) over which a node can connect to dnet-tui's relay container on the manager.
+
+The relay is how dnet-tui reaches nodes without SSH. If an attempt on one network stalls, the next network is tried in
+parallel.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,13 @@ async def first_route(
     attempt: Callable[[Route, Callable[[], None]], Coroutine[Any, Any, _T]],
     discard: Callable[[_T], None],
 ) -> _T:
-    """Calls ``attempt(route, on_stall)`` for each of ``routes`` in turn, and returns the first successful result.
+    """Calls ``attempt(route, on_stall)`` for each route in turn, and returns the first successful result.
 
-    The next attempt starts when the current one calls ``on_stall`` or raises ``RouteFailed``, so attempts can overlap.
-    The losing attempts are cancelled, or their results are passed to ``discard``. If all started attempts fail, raises
-    the error of the one that started last.
+    An attempt that is slow calls ``on_stall``, which starts the next attempt in parallel. The next attempt also starts
+    if the current one raises ``RouteFailed``.
+
+    Once an attempt succeeds, the others are cancelled. If another succeeds too, its result is passed to ``discard``. If
+    all started attempts fail, the error of the last one to start is raised.
     """
     tasks: list[asyncio.Task[_T]] = []
     finished: asyncio.Queue[asyncio.Task[_T]] = asyncio.Queue()

@@ -56,14 +56,14 @@ class Lookups:
             raise TimeoutError("name") from error
 
     def close(self) -> None:
-        """Stops the lookup threads."""
+        """Stops the threads that run DNS lookups."""
         self._pool.close()
 
 
 async def dial(addresses: Sequence[Address], limit: float) -> socket.socket:
-    """Returns a socket connected to the first address that responds.
+    """Returns a socket connected to the first address that accepts a connection.
 
-    Raises the last ``OSError``, or ``TimeoutError``.
+    If all addresses fail, raises the ``OSError`` of the last failure. Raises ``TimeoutError`` after ``limit`` seconds.
     """
     waiting = list(addresses)
     running: set[asyncio.Task[socket.socket]] = set()
@@ -131,8 +131,8 @@ def has_user_timeout() -> bool:
 def seconds_since_received(connection: socket.socket) -> float:
     """Returns the seconds since any packet arrived on ``connection``, or 0 if the OS does not report it.
 
-    The peer acknowledges a TCP keepalive every 3 s, so a long silence means that the connection is dead. The kernel's
-    own detection can take twice as long.
+    The peer acknowledges a TCP keepalive every 3 s, so a long silence means that the connection is dead. Checking this
+    value can detect a dead connection in half the time that the kernel needs.
     """
     return min(_tcp_info(connection, _LAST_RECEIVED)) / 1000.0
 
@@ -155,7 +155,7 @@ _MAX_STDERR_BYTES = 2048
 class Proxy:
     """Runs an SSH ``ProxyCommand`` as a subprocess.
 
-    asyncssh's own support is not used, because it mistakes the command's stderr for data from the SSH server.
+    asyncssh can run a ``ProxyCommand`` itself, but it mistakes the command's stderr for data from the SSH server.
     """
 
     def __init__(self, command: str) -> None:
@@ -211,7 +211,7 @@ class Proxy:
             await self._stderr_task
 
     async def wait_for_stderr(self) -> None:
-        """Waits briefly for the final stderr output of an exiting process."""
+        """Waits briefly for the last stderr output of a ``ProxyCommand`` that is exiting."""
         if self._stderr_task is not None:
             await asyncio.wait([self._stderr_task], timeout=0.5)
 

@@ -48,10 +48,10 @@ def _managers(past: Past, at: float) -> list[str]:
 
 
 def _is_only_manager(past: Past, at: float) -> bool:
-    """Returns whether the swarm had only one manager at time ``at``.
+    """Returns whether the swarm had only one manager at the given time.
 
-    Without quorum, the nodes cannot be listed. A ``lost leader`` log message then proves that there were several
-    managers, since a single manager never logs one.
+    The node list may be unavailable, because listing nodes needs quorum. In that case the logs decide: a sole manager
+    never logs ``lost leader``, so that message proves that there were several managers.
     """
     return len(_managers(past, at)) < 2 and (bool(past.nodes) or not past.logged[Topic.LEADER_LOST])
 
@@ -59,7 +59,8 @@ def _is_only_manager(past: Past, at: float) -> bool:
 def dispatcher_starts(past: Past) -> list[Observation]:
     """Returns one Docker event for each time that a new swarm leader took over.
 
-    A new leader sets the state of all nodes to ``unknown`` until they register again, which shows in the node events.
+    A takeover is recognized by node events with the state ``unknown``. A new leader gives all nodes that state until
+    they register again.
     """
     events = [event for event in past.events["node"] if event.attributes.get("state.new") == "unknown"]
     marks = runs(events, lambda event: event.at, _SAME_ELECTION)
@@ -112,10 +113,10 @@ def leader_changes(past: Past) -> Iterator[LeaderChange]:
 
 
 def _last_loss(past: Past, leader: str, elected: float) -> Observation | None:
-    """Returns the Raft ``lost leader`` log line that led to the election at time ``elected``; ``None`` if there is
-    none.
+    """Returns the Raft ``lost leader`` log line that led to an election, or ``None`` if no such line was logged.
 
-    Lines logged by the old leader itself, the node ``leader``, are ignored.
+    ``elected`` is the time of the election. ``leader`` is the old leader's node ID. The old leader's own log lines are
+    ignored.
     """
     losses = past.logged[Topic.LEADER_LOST]
     loss = next((line for line in reversed(losses) if line.at <= elected and line.node_id != leader), None)
@@ -138,10 +139,10 @@ def _change_incident(past: Past, change: LeaderChange) -> Incident:
 
 
 def _next_election(past: Past, loss: Logged) -> Logged | None:
-    """Returns the log line of the election that corresponds to the Raft ``lost leader`` line ``loss``.
+    """Returns the log line of the election that replaced a lost leader. ``loss`` is Raft's ``lost leader`` log line.
 
-    That is the first election that has a later time or a higher Raft term. It can precede ``loss``, because a leader
-    that is cut off from the other managers may notice only after they have replaced it.
+    The result is the first election that is later than that line or has a higher Raft term. The election can be the
+    earlier of the two, because a leader that is cut off may notice only after it has been replaced.
     """
     term = int(loss.fields["term"])
     elections = past.logged[Topic.ELECTED]
@@ -176,7 +177,10 @@ def _no_leader_error(past: Past) -> str:
 
 
 def _recorded_losses(past: Past) -> Iterator[Incident]:
-    """Yields an incident for each long period without a swarm leader that is in the recording but not in any log."""
+    """Yields an incident for each long period in which dnet-tui's recording shows that the swarm had no leader.
+
+    Periods that also appear in a manager's log are skipped.
+    """
     losses, spans = past.logged[Topic.LEADER_LOST], past.sources.recorded.spans
     for start, end, node_id in past.sources.recorded.leaderless:
         is_logged = any(start - _ELECTION <= loss.at <= end for loss in losses)

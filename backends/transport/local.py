@@ -56,7 +56,7 @@ class SocketLink(NodeLink):
 
 
 async def _connect(path: str) -> SocketStream:
-    """Connects to a unix socket, waiting for as long as the listener's queue is full. Raises ``OSError``."""
+    """Connects to a unix socket. If the listen backlog is full, retries until there is room. Raises ``OSError``."""
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         connection.setblocking(False)
@@ -98,8 +98,9 @@ class LocalNodeLink(SocketLink):
         self.socket_path = path
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
-        """Returns an error if dnet-tui cannot run commands on, or open connections from, the engine's host; otherwise
-        ``None``.
+        """Returns an error if dnet-tui lacks a kind of access to the engine's host; otherwise ``None``.
+
+        ``capability`` is the kind of access, such as running commands or opening TCP connections.
 
         A local Docker socket does not guarantee such access. The socket may be forwarded from another machine, or
         dnet-tui may run in a container that is isolated from the host.
@@ -208,7 +209,7 @@ def _denied(path: str, original: str) -> PermissionRefused:
 
 
 def _inaccessible_folder(path: str) -> str:
-    """Returns the outermost directory on the path that the user cannot enter."""
+    """Returns the outermost parent directory of ``path`` for which the user lacks execute permission."""
     folder = os.path.abspath(path)
     parents = []
     while folder != "/":

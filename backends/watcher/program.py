@@ -1,5 +1,7 @@
-"""The shell command that starts dnet-tui's metrics collector on a node, and the collector's source code, which is sent
-to the command's stdin.
+"""Provides what is needed to start dnet-tui's metrics collector on a node.
+
+``command`` returns the shell command to run. ``source`` returns the collector's code, which is sent to that command's
+stdin.
 """
 
 from backends.node_program import METRICS

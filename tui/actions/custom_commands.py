@@ -1,4 +1,4 @@
-"""User-defined commands: programs run on this machine with the selected row's fields as arguments."""
+"""User-defined commands. Each runs a program on this machine, and can pass it fields of the selected row."""
 
 from __future__ import annotations
 

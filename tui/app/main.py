@@ -127,10 +127,10 @@ class MainScreen(SteadyScreen):
     # Keys
 
     async def on_event(self, event: events.Event) -> None:
-        """Dispatches a Textual event, with special handling for key presses and pastes.
+        """Dispatches a Textual event.
 
-        These first wait until the current page is mounted, since the previous key may have just opened it. Afterwards
-        the screen is repainted immediately.
+        A key press or paste is held until the current page is mounted, since the previous key may have just opened that
+        page. Once the input has been handled, the screen is repainted immediately.
         """
         typed = isinstance(event, (events.Key, events.Paste))
         if typed:
@@ -170,8 +170,10 @@ class MainScreen(SteadyScreen):
             if key not in ("escape", "ctrl+c") or not workspace.shells.cancel():
                 workspace.typed_ahead.key(event)
         elif not accepted and key not in ("escape", "ctrl+c"):
-            reason = "typed too fast; wait a moment, then press it again" if workspace.in_dock_menu else ""
-            workspace.hint(f"key ignored: {reason or 'typed too soon after this prompt opened'}")
+            if workspace.in_dock_menu:
+                workspace.hint("key ignored in case it was accidental: wait a moment, then press it again")
+            else:
+                workspace.hint("key ignored: typed too soon after this prompt opened")
         elif workspace.in_dock_menu:
             workspace.dock.menu_key(event)
         elif key == "ctrl+c" and not workspace.overlay_has_keys:
@@ -196,7 +198,10 @@ class MainScreen(SteadyScreen):
         return self.keymap.is_global(key) and any(self.keymap.is_bound_to(key, action) for action in _ABOVE_DIALOGS)
 
     def _escape_discards_input(self) -> bool:
-        """Returns whether ``esc`` would discard typed text. If so, the first ``esc`` only closes a pop-up message."""
+        """Returns whether ``esc`` would discard text that the user has typed.
+
+        In that case, if a pop-up message is showing, ``esc`` only closes the message.
+        """
         workspace = self.workspace
         prompt, dialog = workspace.prompt_pane.prompt, workspace.dialog.content
         if workspace.command.is_open:
@@ -212,7 +217,7 @@ class MainScreen(SteadyScreen):
     def on_paste(self, event: events.Paste) -> None:
         """Passes pasted text to the active input, such as a dialog or the filter.
 
-        If no input takes the text and it is a Docker command, it is put into the ``:`` prompt for editing.
+        A pasted Docker command that no input accepts is put into the ``:`` prompt for editing.
         """
         event.stop()
         workspace = self.workspace

@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 class PageHost(PlannedWidget):
     """Holds a cluster's pages and its navigation history. Mounts a page on first use, and shows one at a time.
 
-    The shell and log panes of the dock are also children of this widget, but are not in ``by_id``.
+    ``by_id`` holds the pages. The shell and log panes are also children of this widget, but are not listed in
+    ``by_id``.
     """
 
     BLANK = True
@@ -181,7 +182,7 @@ class PageHost(PlannedWidget):
                 self.mount(page)
 
     def _page_mounted(self, page: Page) -> None:
-        """Opens a page that Textual has just mounted, unless the user has navigated elsewhere in the meantime."""
+        """Shows a page once Textual has mounted it, unless the user has navigated elsewhere in the meantime."""
         if self.by_id.get(page_id(self.nav.location)) is page:
             self._open(page)
 

@@ -114,7 +114,10 @@ def closest(query: str, named: Iterable[tuple[str, Key]]) -> list[tuple[str, Key
 
 
 def _on_node(snapshot: Snapshot, key: Key) -> str:
-    """Returns a suffix such as `` on worker-1`` for a node-local object, whose name may exist on other nodes too."""
+    """Returns a suffix such as `` on worker-1`` for an object that belongs to one node; otherwise an empty string.
+
+    The suffix tells apart objects that have the same name on different nodes, such as volumes.
+    """
     node_id = getattr(get(snapshot, key), "node_id", "") if key.kind is not Kind.NODE else ""
     return f" on {snapshot.node_name(node_id)}" if node_id else ""
 

@@ -35,7 +35,7 @@ _DETAILS: dict[Kind, Callable[..., Detail]] = {
 
 
 def describe(key: Key, ctx: RenderContext, width: int, extra: ContainerDetail | None = None) -> Detail | None:
-    """Returns an object's full description at ``width`` cells, or ``None`` if it is not in the snapshot.
+    """Renders the full description of a Docker object. Returns ``None`` if the object is not in the snapshot.
 
     ``extra`` is a container's inspect result (``backends.wire.detail.container_detail``).
     """

@@ -1,6 +1,7 @@
-"""Renders the dialogs about nodes that SSH cannot reach: other ways to connect, and unknown SSH host keys.
+"""Renders the dialogs for SSH problems: nodes that SSH cannot reach, missing SSH keys and unknown host keys.
 
-One of the ways is dnet-tui's relay service, a temporary swarm service that gives it root access to a node.
+For unreachable nodes, the dialog offers dnet-tui's relay service. That is a temporary swarm service with root access to
+the nodes.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 _Group = TypeVar("_Group", bound=Hashable)
 #: Maximum number of node names per row, and of rows per list. The complete lists are shown below the options.
 _NAMES, _GROUPS = 4, 3
-_TRYING = "still trying SSH; the relay service will not start there yet"
+_TRYING = "still trying SSH; if that fails, you can add the relay service there"
 
 
 class Choices(Struct, frozen=True, kw_only=True):
@@ -62,7 +63,10 @@ class Choices(Struct, frozen=True, kw_only=True):
 
 
 def _grouped(ctx: RenderContext, pairs: Iterable[tuple[_Group, str]]) -> dict[_Group, list[str]]:
-    """Turns (group, node ID) pairs into the sorted node names of each group, the largest group first."""
+    """Groups nodes by a value that they share, such as an error message.
+
+    Takes (value, node ID) pairs. Returns the sorted node names for each value, with the largest group first.
+    """
     groups: dict[_Group, list[str]] = {}
     for group, node_id in pairs:
         groups.setdefault(group, []).append(ctx.snapshot.node_name(node_id))
@@ -70,9 +74,10 @@ def _grouped(ctx: RenderContext, pairs: Iterable[tuple[_Group, str]]) -> dict[_G
 
 
 def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders the dialog that lists the nodes that SSH cannot reach, and the options for connecting to them.
+    """Renders the dialog that asks the user how to connect to nodes that SSH cannot reach.
 
-    Long node lists are shortened, and repeated in full at the end, so that the security warning stays near the top.
+    One option grants root access, and the warning about that must stay near the top. So long lists of nodes are
+    shortened, and repeated in full at the end.
     """
     sheet = Sheet(ctx, cells)
     reasons = _grouped(
@@ -108,7 +113,7 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
     for fix, names in fixes.items():
         sheet.text((f"{listing(names, _NAMES)}: " if len(fixes) > 1 else "", "muted"), fix, indent=3)
     if choices.command:
-        choice("c", "Start from your own machine", "" if choices.confirmation else " (copies the command)")
+        choice("c", "Run dnet-tui on your own machine", "" if choices.confirmation else " (copies the command)")
         sheet.text(choices.command, indent=3)
     for title, groups in (
         ("Nodes", reasons),
@@ -133,7 +138,7 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
         ("bypasses their SSH rules and login records", "warn bold"),
         ". It stops when you quit, ",
         "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
-        " Metrics and network tests may run root helper containers ",
+        " Metrics and network tests may run temporary helper containers as root ",
         "on any node." if choices.helpers else "on those nodes.",
         indent=3,
     )
@@ -142,10 +147,12 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
         sheet.text(("Pulls nothing now." if later else "Pulls nothing.", "strong bold"), later, indent=3)
         return
     (image, where), *others = pulls.items()
-    text = f" {image} on {listing(where, _NAMES)}; the local tag may then point to a newer image."
+    text = f" {image} on {listing(where, _NAMES)}; new containers with that tag may then use a newer image."
     if others:
         count = plural(sum(map(len, pulls.values())), "node")
-        text = f" {len(pulls)} images on {count} (listed below); the local tags may then point to newer images."
+        text = (
+            f" {len(pulls)} images on {count} (listed below); new containers with those tags may then use newer images."
+        )
     sheet.text(("May pull", "warn bold"), text, later, indent=3)
 
 

@@ -60,7 +60,7 @@ def form(form_id: str) -> FormSpec:
 
 
 def sent_as(spec: FormSpec) -> str:
-    """Returns the docker subcommand that submitting a form runs, such as ``service update``."""
+    """Returns the docker subcommand, such as ``service update``, that runs when the form is submitted."""
     words = next((words for words, form_id in BY_SUBCOMMAND.items() if form_id == spec.id), ())
     verb = verb_named(*words)
     return verb.short_name if verb is not None else spec.verb.short_name
@@ -76,7 +76,7 @@ def form_location(form_id: str, key: Key | None = None, line: str = "") -> Locat
 
 
 def split_argument(location: Location) -> tuple[str, str]:
-    """Splits the argument of a form's navigation target into (form ID, docker command that prefills the form).
+    """Splits ``location.argument`` of a form page into (form ID, docker command that prefills the form).
 
     For example, ``service-create docker service create nginx`` is split at its first space. The command may be empty.
     """

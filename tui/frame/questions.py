@@ -1,6 +1,7 @@
 """Holds SSH login prompts, such as password requests, until the user chooses to answer them.
 
-dnet-tui connects to nodes in the background, so these prompts do not pop up by themselves.
+dnet-tui connects to nodes in the background, so a prompt can arrive at any time. Showing it immediately would interrupt
+the user.
 """
 
 from __future__ import annotations

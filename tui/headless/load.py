@@ -81,9 +81,12 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 async def wait_for_metrics(
     cluster: Cluster, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
-    """Waits up to ``limit`` seconds for fresh node metrics. Returns the nodes that failed or timed out.
+    """Waits for new metrics from each node. Returns the nodes that failed or timed out.
 
-    Nodes that denied access are omitted, because the user already knows about them.
+    ``limit`` is the timeout in seconds. ``seen`` is a timestamp: only later metrics count as new. ``named``, if given,
+    restricts the wait to the nodes of those containers and tasks.
+
+    Nodes that denied access are left out of the result, because they are reported separately.
     """
     deadline = time.monotonic() + limit
     while True:

@@ -61,9 +61,10 @@ ANSI = {
 
 
 def rgb_of_index(index: int) -> tuple[int, int, int]:
-    """Returns an RGB colour that Rich maps back to this 256-colour index (16 to 255).
+    """Returns an RGB colour that Rich converts to the given index (16 to 255) of the 256-colour palette.
 
-    Textual turns every colour into RGB, and Rich would map a grey's standard RGB value to the wrong index.
+    Textual turns every colour into RGB, and Rich converts it back to an index for a 256-colour terminal. For a grey,
+    the palette's standard RGB value would come back as the wrong index.
     """
     if 232 <= index <= 255 or index == 231:
         level = 255 if index == 231 else round((index - 231) * 255 / 25)

@@ -1,4 +1,4 @@
-"""Renders the swarm summary on the Overview page, below the list of problems, adapted to the available space."""
+"""Renders the swarm summary below the list of problems on the Overview page. The layout adapts to the space."""
 
 from __future__ import annotations
 
@@ -65,9 +65,10 @@ _LAYOUT: Memo[list[Line]] = Memo()
 def _cached(
     render: _Render[P], inputs: Callable[[Snapshot, float], tuple[object, ...]], max_age: float = inf
 ) -> _Render[P]:
-    """Wraps ``render``, a function that draws one section of the Overview page, with a cache.
+    """Adds a cache to ``render``, a function that draws one section of the Overview page.
 
-    The section is redrawn when the arguments or the values returned by ``inputs`` change, or after ``max_age`` seconds.
+    ``inputs`` is a function that returns the data that the section depends on. The section is redrawn when that data or
+    the arguments of ``render`` change, or after ``max_age`` seconds.
     """
     memo: Memo[Block] = Memo()
 

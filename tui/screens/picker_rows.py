@@ -51,7 +51,7 @@ def cursor_table(titles: Sequence[str], rows: Sequence[Sequence[Line | str]], cu
 
 
 def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:
-    """Formats a replica's health status if it has a health check, otherwise its task's state."""
+    """Formats a replica's health status. For a replica without a health check, formats the task's state instead."""
     if replica.health:
         return state(replica.health)
     related = relations(ctx.snapshot)

@@ -68,7 +68,7 @@ def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
 def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
     """Lists the nodes and services from which the user can test a connection to a published port.
 
-    Testing from a node imitates a client outside the swarm.
+    A node stands in for a client outside the swarm.
     """
     nodes = sorted(node.name for node in snapshot.nodes.values() if node.state == "ready")
     services = sorted(service.name for service in snapshot.services.values())

@@ -35,9 +35,9 @@ def metric_columns(
     drop_order: int = 3,
     ids: Sequence[str] = ("cpu", "memory", "net", "disk"),
 ) -> tuple[Column[R], ...]:
-    """Returns the table columns for CPU, memory, network and disk usage.
+    """Returns the table columns for CPU, memory, network and disk usage, in that order.
 
-    Only the first ``shown`` columns are visible by default.
+    ``shown`` is how many of them are visible by default, counting from the first.
     """
 
     def column(at: int) -> Column[R]:
@@ -60,10 +60,10 @@ def metric_columns(
 
 
 def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
-    """Maps each metric in table filters such as ``cpu>50%`` to a function that reads that metric for a row.
+    """Returns the metrics that a table filter can test, such as ``cpu`` in the filter ``cpu>50%``.
 
-    For example, the function for ``mem`` returns the memory usage in bytes. The one for ``mem%`` returns it as a
-    percentage of the memory limit.
+    Each name maps to a function that reads the metric for a row. For example, ``mem`` gives the memory usage in bytes,
+    and ``mem%`` gives it as a percentage of the memory limit.
     """
     cpu, memory = _value(key, lambda load: load.cpu), _value(key, lambda load: load.memory)
     share = _value(key, lambda load: 100 * load.memory / load.memory_limit if load.memory_limit else -1.0)

@@ -83,7 +83,7 @@ class Escapes:
         return []
 
     def release(self) -> str:
-        """Removes and returns the input that is being held back."""
+        """Removes and returns the input that ``feed`` held back because it may be the start of an escape sequence."""
         held, self._held = self._held, ""
         return held
 

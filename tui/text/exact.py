@@ -37,10 +37,11 @@ def to_ascii(text: str) -> str:
 
 
 def exact_line(row: Line, cells: int, base: str, edge: Span | None, ascii: bool) -> list[Span]:
-    """Returns a styled line without control characters, truncated or padded to a width of exactly ``cells``.
+    """Truncates or pads a styled line to an exact width, and strips its control characters.
 
-    ``base`` is the default style, to which each span's own style is added. ``edge``, such as a piece of a scroll bar,
-    goes at the right end. With ``ascii``, non-ASCII symbols are replaced by ASCII ones.
+    ``cells`` is the width. ``base`` is the default style; each span's own style is added to it. ``edge`` is an optional
+    span for the right end, such as a piece of a scroll bar. If ``ascii`` is true, non-ASCII symbols are replaced by
+    ASCII ones.
     """
     room = cells - width(edge[0]) if edge else cells
     if room < 0:

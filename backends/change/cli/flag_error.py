@@ -61,10 +61,7 @@ class FlagError:
 
 
 class BadValue(ValueError):
-    """A flag value cannot be parsed. The error message is the one that the docker CLI would print.
-
-    This exception is caught within this package.
-    """
+    """Raised if a flag's value cannot be parsed. The message is the same as the docker CLI's."""
 
     part = ""
     """The offending substring; empty means the whole value."""
@@ -72,9 +69,10 @@ class BadValue(ValueError):
 
 @contextmanager
 def part_of_value(part: str) -> Iterator[None]:
-    """Context manager that sets ``error.part`` on a ``BadValue`` raised in its block, unless already set.
+    """Context manager that lets an error point to one piece of a flag's value.
 
-    ``part`` is the piece of a flag value being parsed, so the error can point to it.
+    ``part`` is the piece that the block parses. If the block raises ``BadValue``, the piece is stored in
+    ``BadValue.part``. When blocks are nested, the innermost piece wins.
     """
     try:
         yield

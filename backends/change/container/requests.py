@@ -26,7 +26,7 @@ _STOPPING = FlagTable(
     (
         _STOP_SIGNAL,
         _basic("timeout", types.INT, "Seconds to wait before killing the container", short="t"),
-        _basic("time", types.INT, "Seconds to wait before killing the container (older name)"),
+        _basic("time", types.INT, "Older name of --timeout"),
     )
 )
 

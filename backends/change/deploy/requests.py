@@ -1,4 +1,4 @@
-"""dnet-tui's commands for a whole stack: arguments and flags."""
+"""Defines the arguments and flags of dnet-tui's own stack commands, such as ``dnet-tui deploy`` and ``rollback``."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class ComposeDeploy(StackDeploy):
             Flag(
                 "reset-rotated",
                 types.BOOL,
-                "Revert manually rotated secrets and configs to the file's versions",
+                "Restore the Compose file's secrets and configs if replaced by hand",
                 Section.SENDING,
             ),
             Flag("skip-checks", types.BOOL, "Do not check placement, images and bind mounts", Section.SENDING),

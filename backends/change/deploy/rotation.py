@@ -3,8 +3,9 @@
 Swarm cannot change the content of a secret or config, so new content is stored under a new name. The first version has
 the name from the Compose file, and later ones add ``_v2``, ``_v3`` and so on.
 
-No hash of the content is stored. To find out whether a secret has changed, dnet-tui asks the engine to validate an
-update with the file's content: see ``Recorder.validate_update``.
+The engine never returns a secret's content, and dnet-tui stores no hash of it. To detect a change, dnet-tui has the
+engine validate an update of the secret with the file's content (``Recorder.validate_update``). The validation fails if
+the content differs.
 """
 
 from __future__ import annotations
@@ -35,10 +36,12 @@ _Named = tuple[str, str]
 
 @dataclass
 class Rotation:
-    """Rotates secrets and configs for one deploy, by rewriting the API requests that the docker CLI produced.
+    """Rotates secrets and configs for one deploy.
 
-    A secret or config whose content has changed is created under a new name, such as ``password_v2``, and the services
-    are switched to it.
+    A secret or config whose content has changed is created under a new name, such as ``password_v2``. The services are
+    then switched to the new name.
+
+    This is done by rewriting the API requests that dnet-tui intercepted from ``docker stack deploy``.
     """
 
     recorder: Recorder
@@ -60,8 +63,10 @@ class Rotation:
     """
 
     async def rewrite(self, writes: Sequence[CliRequest]) -> list[CliRequest]:
-        """Returns the docker CLI's API requests, changed to create and mount new versions of the secrets and configs
-        whose content has changed. Raises ``BadCommand`` or ``BackendError``.
+        """Returns the API requests of ``docker stack deploy``, rewritten to rotate secrets and configs.
+
+        If the content of a secret or config has changed, the returned requests create a new version and make the
+        services mount it. Raises ``BadCommand`` or ``BackendError``.
         """
         for noun in ("Secret", "Config"):
             listed = await list_objects(self.recorder.engine, f"{noun.lower()}s")
@@ -80,10 +85,11 @@ class Rotation:
         return result
 
     def _mounted(self, spec: Spec) -> Iterator[tuple[str, Spec, Spec]]:
-        """Pairs each secret and config in the new service ``spec`` with what the running service mounts at the same
-        path.
+        """Yields (kind, new entry, current entry) for each secret and config that a service will mount after the
+        deploy.
 
-        Yields (``"Secret"`` or ``"Config"``, entry in ``spec``, entry in the running service's spec or ``{}``).
+        The kind is ``"Secret"`` or ``"Config"``. The new entry comes from ``spec``. The current entry is what the
+        running service mounts at the same path, or ``{}`` if it mounts nothing there.
         """
         running = nested(self.state.services.get(spec["Name"]), "Spec") or {}
         by_key = {reference_key("", noun, entry): entry for noun, entry in references(running)}
@@ -91,11 +97,13 @@ class Rotation:
             yield noun, entry, by_key.get(reference_key("", noun, entry), {})
 
     async def _version(self, noun: str, call: CliRequest, specs: Sequence[Spec]) -> list[CliRequest]:
-        """Chooses the version of a secret or config to deploy, given the docker CLI's request ``call`` to create or
-        update it.
+        """Chooses which version of a secret or config to deploy.
 
-        An existing version with the same content is reused; otherwise a new one, such as ``password_v2``, is created.
-        Returns a list with the request to send instead of ``call``, or an empty list if none is needed.
+        An existing version with the same content is reused. Otherwise a new version is created, such as
+        ``password_v2``.
+
+        ``call`` is the docker CLI's request to create or update the secret or config. Returns a list with the request
+        to send instead, or an empty list if nothing needs to be sent.
         """
         body, kind = as_object(call.body), noun.lower()
         base = str(body["Name"])
@@ -158,7 +166,8 @@ class Rotation:
     def _rotations(self, specs: Sequence[Spec], named: set[_Named]) -> dict[_Named, dict[str, str]]:
         """Finds the secrets and configs that someone has manually replaced in the stack's running services.
 
-        Returns ``{(kind, original name): {mount: name of the replacement}}``, where ``mount`` is a ``reference_key``.
+        Returns ``{(kind, original name): {mount: name of the replacement}}``. A ``mount`` names the service and the
+        path, such as ``shop_db secret /run/secrets/password``.
         """
         in_file = {
             reference_key(spec["Name"], noun, e): e[f"{noun}Name"] for spec in specs for noun, e in references(spec)
@@ -174,10 +183,11 @@ class Rotation:
         return replaced
 
     def _switch(self, spec: Spec, rotated: Mapping[_Named, Mapping[str, str]]) -> None:
-        """Modifies the service ``spec`` in place, so that it mounts the right version of each secret and config.
+        """Sets the version of each secret and config that a service will mount. Modifies ``spec`` in place.
 
-        If a secret was rotated manually and that rotation is being kept, a service that mounts the secret for the first
-        time also gets the rotated version.
+        Normally the service gets the version that matches the Compose file. If someone has replaced that version
+        manually and ``keeps_manual`` is true, the service gets the replacement. This applies even to a service that
+        mounts the secret or config for the first time.
         """
         for noun, entry, running in self._mounted(spec):
             base, key = entry[f"{noun}Name"], reference_key(spec["Name"], noun, entry)
@@ -200,10 +210,11 @@ class Rotation:
             entry.update({f"{noun}Name": name, f"{noun}ID": id})
 
     def _is_rotated(self, noun: str, current: str, last: str | None, base: str, named: set[_Named]) -> bool:
-        """Returns whether a service mounts the secret or config ``current`` because someone rotated it manually.
+        """Returns whether someone has manually switched a service to another secret or config.
 
-        ``last`` is the version that the last deploy chose, if known. A difference from ``last`` is not enough: a failed
-        or interrupted deploy, or ``docker service rollback``, can also leave a service on another version.
+        ``current`` is the name that the service mounts now. ``last`` is the name that the last deploy chose, if known.
+        The two can also differ after a failed deploy or a ``docker service rollback``. So a version that came from any
+        deploy does not count as a manual change.
         """
         if nested(self._existing.get((noun, current)), "Spec", "Labels", _VERSION) == current:
             return False

@@ -47,7 +47,7 @@ class Layers:
 
 
 async def pull(engine: Engine, step: ApiCall, on_progress: Callable[[str], None]) -> Json:
-    """Pulls an image and waits for it to finish. Returns ``{"Image": ID}`` if the ID can be determined.
+    """Pulls an image and waits until the pull ends. Returns ``{"Image": image ID}``, or ``None`` if the ID is unknown.
 
     The engine aborts the pull if the connection closes. Raises ``BackendError``.
     """

@@ -52,8 +52,9 @@ class CheckedService:
     updating: bool
 
     def flag(self, name: str) -> str:
-        """Returns the name of a repeatable flag for use in an error message. For example, ``network`` stays ``network``
-        in ``service create``, but becomes ``network-add`` in ``service update``.
+        """Returns the name of a repeatable flag as the command being checked spells it, for use in error messages.
+
+        ``service update`` appends ``-add``, as in ``network-add``. ``service create`` uses the name unchanged.
         """
         return f"{name}-add" if self.updating else name
 
@@ -93,8 +94,9 @@ def _identity(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnosti
 
 
 def next_free_port(start: int, protocol: str, ports: Sequence[PublishedAt]) -> int:
-    """Returns the lowest port number from ``start`` upwards that is not among the published ``ports``; 0 if there is
-    none.
+    """Returns the lowest free port number that is at least ``start``. Returns 0 if no such port is free.
+
+    ``ports`` lists the ports that are already published.
     """
     held = {p.port for p in ports if p.protocol == protocol}
     return next((n for n in range(max(start, 1), 65536) if n not in held), 0)
@@ -351,7 +353,7 @@ _FLAGS = {
 
 
 def ignored_settings(spec: Spec, service: Service, snapshot: Snapshot) -> Iterator[str]:
-    """Yields a warning for each setting in ``spec`` that some nodes' Docker version is too old to support.
+    """Yields a warning for each service setting that a node would ignore because its Docker version is too old.
 
     Only nodes that could run the service are checked.
     """

@@ -1,8 +1,10 @@
-"""Builds and describes the ``docker service create`` command for a temporary copy of a service, in which the user can
-open a shell or run a command.
+"""Builds and describes the ``docker service create`` command for a temporary copy of a service.
 
-The copy has one task, which shares the service's data and networks but gets none of its traffic. Its main process is
-``sleep``, so it starts even if the service's own program crashes, and it exits by itself if nobody removes it.
+The user opens a shell or runs a command in the copy. The copy has one task. It shares the service's data and networks,
+but receives no traffic.
+
+The copy's main process is ``sleep``, so the copy starts even if the service's own program crashes. If nobody removes
+the copy, ``sleep`` eventually exits.
 """
 
 from __future__ import annotations
@@ -55,10 +57,11 @@ def copy_name(service: Service, token: str) -> str:
 
 def expanded(text: str, service: Service) -> str:
     """Replaces Swarm templates in ``text``, such as ``{{.Service.Name}}``, with their values for ``service``.
+
     ``{{.Task.Slot}}`` becomes 1.
 
-    This is needed when creating a temporary copy of a service. Swarm would expand the templates with the copy's name,
-    so a volume called ``{{.Service.Name}}-data`` would be a new, empty one instead of the original's.
+    A temporary copy of a service needs this, because Swarm would otherwise fill in the copy's own name. The copy would
+    then get a new, empty volume for ``{{.Service.Name}}-data`` instead of the original's volume.
     """
 
     def value(match: re.Match[str]) -> str:
@@ -68,16 +71,16 @@ def expanded(text: str, service: Service) -> str:
 
 
 def _is_own_volume(mount: MountSpec, service: Service) -> bool:
-    """Returns whether a temporary copy of ``service`` would get a new, empty volume for ``mount`` instead of sharing
-    the service's data.
+    """Returns whether ``mount`` is a volume that a temporary copy of the service cannot share with the original.
 
-    That is the case for an anonymous volume, and for a volume named with a template such as ``{{.Task.ID}}``.
+    That is true of an anonymous volume, and of a volume named with a template such as ``{{.Task.ID}}``. The copy gets a
+    new, empty volume instead.
     """
     return mount.type == "volume" and (not mount.source or bool(_OWN_TEMPLATE.search(expanded(mount.source, service))))
 
 
 def shared_mounts(service: Service) -> list[MountSpec]:
-    """Returns the mounts whose data a temporary copy of ``service`` would share with the original.
+    """Returns the mounts that a service would share with a temporary copy of itself (started for a shell or command).
 
     These are all mounts except tmpfs mounts and volumes that are created separately for each task.
     """
@@ -85,8 +88,9 @@ def shared_mounts(service: Service) -> list[MountSpec]:
 
 
 def local_mounts(service: Service) -> list[MountSpec]:
-    """Returns the bind mounts and node-local volumes that a temporary copy of ``service`` would share with the
-    original. Their data depends on which node the copy runs on.
+    """Returns a service's bind mounts and local volumes, which hold different data on each node.
+
+    Only the mounts that a temporary copy of the service would share are included (see ``shared_mounts``).
     """
     return [
         mount
@@ -99,10 +103,10 @@ def local_mounts(service: Service) -> list[MountSpec]:
 def copy_request(
     service: Service, spec: Spec, names: Mapping[str, str], name: str, node: Node, *, registry_auth: bool
 ) -> ServiceCreate:
-    """Returns the ``docker service create`` command for a temporary copy of ``service`` that runs on ``node``.
+    """Returns the ``docker service create`` command for a temporary copy of ``service``.
 
-    ``spec`` is the service's spec as the API returns it, and ``name`` is the name of the copy. ``names`` maps network
-    IDs to network names.
+    ``spec`` is the service's spec as the API returns it. ``names`` maps network IDs to network names. ``name`` is the
+    name of the copy. ``node`` is where the copy runs.
     """
     original = as_create(spec, names).options
     values = {flag: original.values(flag) for flag in _KEPT}
@@ -138,12 +142,13 @@ def _expanded_mount(text: str, service: Service) -> str:
 
 
 def with_main_process(request: ServiceCreate, name: str, command: ExecRequest) -> ServiceCreate:
-    """Changes the ``docker service create`` command for a temporary copy of a service so that it runs the user's
-    ``command`` as its main process.
+    """Returns a ``docker service create`` request, changed to run the user's command as the main process.
 
-    Normally the main process is ``sleep``, and the user's command is run with ``docker exec``. This is the fallback for
-    images that have no ``sleep`` command. The output is then read from the logs, which use the ``local`` log driver
-    because it preserves bytes that are not valid UTF-8.
+    ``request`` creates a temporary copy of a service. The copy normally runs ``sleep``, and the user's command is
+    started with ``docker exec``. This function is for images that have no ``sleep`` command.
+
+    The command's output must then be read from the copy's log. The copy uses the ``local`` log driver, which preserves
+    bytes that are not valid UTF-8.
     """
     values = dict(request.options.items)
     values |= {
@@ -176,14 +181,14 @@ def describe(
         f"The entrypoint does not run. The copy gets no traffic, and {service.name} is not changed.",
     )
     networks = [names.get(network.target, network.target) for network in service.networks]
-    fallback = "if the image has no `sleep` command, yours runs as the main process, without stdin or a time limit"
+    fallback = "if the image lacks `sleep` to keep the copy alive, your command runs as PID 1: no stdin, no time limit"
     facts = (
         *(("shares", _mount_text(mount, service)) for mount in shared_mounts(service)),
         ("networks", listing(networks, 8)),
         ("secrets", listing([name for name, _ in service.secrets], 8)),
         ("configs", listing([name for name, _ in service.configs], 8)),
         ("omits", "published ports, aliases, host name, labels, health check and reservations"),
-        ("ends", f"the copy is removed afterwards; its task runs for at most {LIFETIME} hours"),
+        ("lifetime", f"the copy is removed afterwards; its task runs for at most {LIFETIME} hours"),
         ("fallback", fallback * bool(command)),
     )
     cautions = tuple(_cautions(service, spec, snapshot, names, node, has_data))

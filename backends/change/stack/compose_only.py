@@ -63,10 +63,10 @@ _NESTED_VARIABLE = re.compile(r"\$\{\w+:?[-?][^}$]*\$[{\w]")
 
 
 def compose_only_error(message: str, files: Sequence[ComposeFile], deploy: str) -> FlagError | None:
-    """Returns a clearer error if the docker CLI's error ``message`` was caused by a feature that ``docker compose``
-    supports but ``docker stack deploy`` does not. Otherwise returns ``None``.
+    """Rewrites a docker CLI error that was caused by a feature that only ``docker compose`` supports.
 
-    ``deploy`` is the text that suggests running ``dnet-tui deploy`` instead.
+    Returns ``None`` if the error has another cause. ``message`` is the CLI's error text. ``deploy`` is the advice to
+    run ``dnet-tui deploy`` instead of ``docker stack deploy``.
     """
     for file in files:
         for node, feature, instead in _causes(message, file.root):
@@ -77,10 +77,10 @@ def compose_only_error(message: str, files: Sequence[ComposeFile], deploy: str) 
 
 
 def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, str, str]]:
-    """Finds the features of a Compose file that caused the docker CLI's error ``message`` because only ``docker
-    compose`` supports them.
+    """Searches a Compose file for the cause of a ``docker stack deploy`` error.
 
-    Yields (YAML node, name of the feature, suggested alternative) for each.
+    ``message`` is the error text. Only features that ``docker compose`` alone supports are recognized as causes. Yields
+    (YAML node, name of the feature, suggested alternative) for each cause.
     """
     if root is None:
         return
@@ -105,10 +105,10 @@ def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, s
 
 
 def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
-    """Explains a type error for a value that ``docker compose`` accepts but ``docker stack deploy`` does not.
+    """Explains why ``docker stack deploy`` rejects the type of a value that ``docker compose`` accepts.
 
-    Returns (description, suggested fix), such as ``("a number for cpus", "put it in quotes")``, or ``None`` if the
-    value is not a known case. ``expected`` is the type that the docker CLI asked for.
+    Returns (what is wrong, suggested fix), or ``None`` if the case is not known. For example, ``cpus: 0.5`` gives ``("a
+    number for cpus", "put it in quotes")``. ``expected`` is the type that the docker CLI asked for.
     """
     name = next(part for part in reversed(path.split(".")) if not part.isdecimal())
     if node.tag in _TAGS:
@@ -135,8 +135,9 @@ def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
 
 
 def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | None:
-    """Returns a clearer error if the docker CLI's error ``message`` is about a service that has ``build`` but no
-    ``image``. Otherwise returns ``None``.
+    """Rewrites the docker CLI's error about a service that has a ``build`` key but no ``image`` key.
+
+    ``message`` is the CLI's error text. Returns ``None`` for any other error.
     """
     named = re.search(r"service (\S+): (?:no image specified|.*image reference must be provided)", message)
     for file in files:
@@ -148,8 +149,9 @@ def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | Non
 
 
 def misread_features(file: ComposeFile) -> Iterator[str]:
-    """Yields warnings about syntax that ``docker stack deploy`` accepts but interprets differently from ``docker
-    compose``, such as ``!reset``. Only the first use of each feature is reported.
+    """Yields warnings about syntax that ``docker stack deploy`` accepts but misinterprets.
+
+    For example, it ignores the ``!reset`` tag of ``docker compose``. Only the first use of each feature is reported.
     """
     first_uses: dict[str, yaml.Node] = {}
     for _, node in walk(file.root, keys=True) if "!" in file.text or "${" in file.text else ():

@@ -53,8 +53,8 @@ def substitutions(text: str) -> Iterator[Substitution]:
 def nested_substitutions(text: str, values: Mapping[str, str] | None = None, depth: int = 0) -> Iterator[Substitution]:
     """Yields the variable references in ``text``, including nested ones: for ``${A:-${B}}``, both ``A`` and ``B``.
 
-    If the variables' ``values`` are given, a nested reference is yielded only if it would be used. In the example,
-    ``B`` is skipped if ``A`` has a value.
+    ``values`` maps variable names to their values. If it is given, a nested reference is yielded only if it would be
+    used. In the example, ``B`` is skipped if ``A`` has a value.
     """
     for use in substitutions(text):
         yield use

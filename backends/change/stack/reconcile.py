@@ -66,9 +66,12 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """Returns the new spec ``after`` with purely cosmetic changes undone, such as a reordered ``Env``.
+    """Returns the new service spec, but keeps the old value wherever a change is only cosmetic.
 
-    Swarm would restart tasks for those. ``stored`` is the old spec ``before``, normalized for comparison.
+    Otherwise a change such as a reordered ``Env`` would make Swarm restart the tasks.
+
+    ``after`` is the new spec. ``before`` is the old spec. ``stored`` is a normalized copy of the old spec, used for
+    comparison.
     """
     if stored == after or _comparable(path, stored) == _comparable(path, after):
         return before

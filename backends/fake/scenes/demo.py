@@ -35,8 +35,8 @@ _UPDATES = (
 def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = (), night: bool = False) -> Scene:
     """Builds the simulated swarm for ``--demo``.
 
-    With ``live``, scripted activity keeps changing the swarm. With ``night``, its history includes several incidents
-    from the previous night, such as a node reboot. ``faults`` are the network problems to inject.
+    If ``live`` is true, scripted activity keeps changing the swarm. If ``night`` is true, the swarm's history includes
+    incidents from the previous night, such as a node reboot. ``faults`` lists the network problems to inject.
     """
     clock, started = world.now, world.now()
     # Freeze the clock while building, so that the demo's replay can rebuild this swarm with identical timestamps.

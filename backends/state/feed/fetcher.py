@@ -83,8 +83,8 @@ class Fetcher:
     async def fetch(self, fetch: EngineQuery) -> BackendError | None:
         """Runs one Docker API query and updates the cached cluster state.
 
-        Handles most errors itself. Returns those that may mean a lost connection, so that the caller can ping the
-        engine.
+        If the query fails with an error that may mean a lost connection, returns that error, so that the caller can
+        ping the engine. Other errors are handled here, except ``WrongEngine``, which is raised.
         """
         try:
             await self._send_limited(fetch)

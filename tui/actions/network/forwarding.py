@@ -40,7 +40,11 @@ def parse_ports(text: str) -> tuple[int, int]:
 
 
 def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
-    """Returns (container port, local port) to forward, given as ``80:8080`` or ``--port 80 --local 8080``."""
+    """Returns (container port, local port) from the arguments of a ``forward`` command.
+
+    ``text`` is the positional argument, such as ``80:8080``. ``port`` and ``local`` are the values of ``--port`` and
+    ``--local``. Each is empty if it was not given.
+    """
     for option, value in (("--port", port), ("--local", local)):
         if value and not (re.fullmatch(r"[0-9]{1,5}", value) and (option == "--port") <= int(value) < 65536):
             raise ValueError(f"{option} takes a port from 1 to 65535, not {value}")
@@ -53,7 +57,11 @@ def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
 
 
 def exposed(ui: Ui, snapshot: Snapshot, key: Key) -> list[int]:
-    """Returns the TCP ports exposed by the container ``key``, or by a container of the task or service ``key``."""
+    """Returns the TCP ports that a container exposes.
+
+    ``key`` identifies the container. It may also identify a task or service, in which case one of its containers is
+    used.
+    """
     targets = exec_targets(snapshot, key, can_connect=connects_on_demand(ui))
     container = None if isinstance(targets, str) else snapshot.containers.get(targets[0].key.id)
     return sorted({p.container_port for p in container.ports if p.protocol == "tcp"}) if container is not None else []
@@ -105,8 +113,9 @@ def _parse_arguments(context: ActionContext) -> _ForwardRequest:
     row = next((key for key in context.targets if key.kind in EXEC_KINDS), None)
     key = find(context.snapshot, names[0], LOOKUP_ORDER) if names else row
     if key is None or not (text or "--port" in options) or len(names) > 1:
-        what = "a container and a port: :forward" if row is None else "a port: :forward PORT, or"
-        raise ValueError(f"forward needs {what} NAME PORT")
+        if row is None:
+            raise ValueError("forward needs a container and a port: :forward NAME PORT")
+        raise ValueError("forward needs a port: :forward [NAME] PORT")
     port, local = explicit_ports(text, options.get("--port", ""), options.get("--local", ""))
     targets = (
         key

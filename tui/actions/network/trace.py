@@ -13,11 +13,13 @@ from tui.locations import Location
 
 
 def _parse_endpoints(context: ActionContext) -> tuple[Key | None, str]:
-    """Parses the arguments of ``:trace [FROM] TO``, which tests whether ``FROM`` can connect to ``TO``.
+    """Parses the arguments of ``:trace [FROM] TO`` into (source, destination). Raises ``ValueError`` on bad input.
 
-    Returns ``(source, destination)``. ``source`` identifies the object named ``FROM``, by default the selected one.
-    ``destination`` is ``TO`` as typed, such as ``db:5432``, or empty if it is missing. Raises ``ValueError`` on bad
-    input. A URL without ``FROM`` has no source: it is requested from the connected node.
+    The source is the object named ``FROM``, by default the selected row. The destination is ``TO`` as typed, such as
+    ``db:5432``, or empty if ``TO`` was omitted.
+
+    For a URL without ``FROM``, the source is ``None``. The URL is then requested from the node that dnet-tui is
+    connected to.
     """
     *first, to = context.arguments or ("",)
     if len(first) > 1 or any(map(is_url, first)):

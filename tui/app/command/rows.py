@@ -36,14 +36,14 @@ class CommandLineState(Struct, frozen=True):
 
 
 def first_shown(selected: int) -> int:
-    """Returns the index of the first completion to display, scrolled so that the ``selected`` one is visible."""
+    """Returns the index of the first visible completion. The list scrolls to keep the selected completion in view."""
     return max(0, selected - MAX_COMPLETIONS + 1)
 
 
 def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line, str]]:
     """Renders the completions, preview and key hints above the ``:`` prompt as (line, background) pairs.
 
-    ``cells`` is the pane's width, and ``room`` is the input field's.
+    ``cells`` is the width of the pane. ``room`` is the width of the input field.
     """
     first = first_shown(state.at)
     visible = state.candidates[first : first + MAX_COMPLETIONS]

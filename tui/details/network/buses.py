@@ -91,9 +91,10 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """Picks up to ``room`` services or containers to draw in the traffic diagram.
+        """Picks the services and containers to draw in the traffic diagram.
 
-        If not all of them fit, ``focus`` and those that it exchanges traffic with are preferred.
+        ``room`` is how many fit. ``focus`` is the highlighted service. If not all fit, that service and its traffic
+        peers are picked first.
         """
         near = [focus] if focus in self._order else []
         for side in near:
@@ -113,7 +114,7 @@ def _call_graph(traffic: Traffic, snapshot: Snapshot) -> _CallGraph:
 def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
     """Draws the traffic diagram: a horizontal line per network, a column per service, an arrow per connection.
 
-    The diagram is ``cells`` wide and ``height`` high. The service ``focus`` is highlighted.
+    ``focus`` is the service to highlight. ``cells`` is the diagram's width.
     """
     related, snapshot = relations(ctx.snapshot), ctx.snapshot
     graph = _call_graph(traffic, snapshot)

@@ -63,13 +63,13 @@ def _locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 def checks(view: FormView) -> Sequence[Diagnostic]:
     """Checks that the form for a new config or secret has content, as text or as a file but not both.
 
-    Saved drafts of the form omit a secret's value, so after restoring one the user must type the value again.
+    Also rejects the placeholder that stands in for a secret's value when the form is restored from a saved draft.
     """
     text, file = view.text("text"), view.text("FILE")
     if text and file:
         return (error("The content is given twice.", "text", "clear this field or the file field"),)
     if text == HIDDEN and noun_of(view) == "secret":
-        return (error("Drafts do not store secret values: type it again.", "text"),)
+        return (error("The form was restored without its secret value: type it again.", "text"),)
     if view.list(view.spec.essentials[0]) and not text and not file and not view.text("driver"):
         return (error("There is no content yet.", "text", "type it, or enter a file path"),)
     return ()
@@ -116,7 +116,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         essentials=(name, "text", "FILE", "label"),
         fields={
             name: FieldSpec("Name", hint=free_hint(name), placeholder=f"{noun}-not-typed-yet"),
-            "FILE": FieldSpec("Or a file", "Path of a local file with the content.", required=False),
+            "FILE": FieldSpec("From file", "Path of a local file with the content.", required=False),
             "text": FieldSpec("Text" if noun == "config" else "Value", hint=_text_hint, lines=True),
             "label": FieldSpec("Labels"),
         },

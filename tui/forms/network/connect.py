@@ -82,7 +82,7 @@ def network_candidate(network: Network, snapshot: Snapshot) -> Candidate:
 def container_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Suggests containers, from any node, that can be connected to the chosen network.
 
-    Standalone containers come before those of services.
+    Standalone containers are listed before containers that belong to a service.
     """
     network, snapshot = network_of(view), view.snapshot
     containers = []
@@ -204,9 +204,10 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def seen_from_node(view: FormView) -> Snapshot:
-    """Returns the cluster state in which to look up the names typed in the form, based on the chosen container's node.
+    """Returns the cluster state as seen from the node of the container that is chosen in the form.
 
-    The node matters because a name such as ``bridge`` means a different network on each node.
+    Names typed in the form are looked up in this state. The node matters because a name such as ``bridge`` means a
+    different network on each node.
     """
     extra = view.fetched.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot

@@ -1,6 +1,7 @@
 """Dialog shown when a network to be removed is still in use.
 
-Lists the objects that use the network, each with a key to disconnect it, and the engine's error.
+It lists the objects that use the network, each with a key to disconnect it. If the engine has refused the removal, the
+dialog also shows the engine's error.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from tui.text.span import Line
 
 
 async def remove(ui: ChangeDialogUi, key: Key) -> None:
-    """Starts removing a network if it is unused; otherwise opens a dialog that lists the objects that use it."""
+    """Starts removing a network. If the network is still in use, opens a dialog that lists its users instead."""
     snapshot = ui.ctx.snapshot
     network = snapshot.networks.get(key.id)
     if network is None:
@@ -63,9 +64,9 @@ async def remove(ui: ChangeDialogUi, key: Key) -> None:
 
 
 async def recheck_users(ui: ChangeDialogUi, network: Network, original: str) -> None:
-    """After the engine refused to remove a network, reloads the objects that use it and lists them in a dialog.
+    """Reloads the objects that use a network, and lists them in a dialog.
 
-    ``original`` is the engine's error message.
+    Called after the engine has refused to remove the network. ``original`` is the engine's error message.
     """
     try:
         result = await survey(ui.cluster, network.id)
@@ -80,9 +81,10 @@ async def recheck_users(ui: ChangeDialogUi, network: Network, original: str) -> 
 
 
 class NetworkInUseDialog(Dialog):
-    """Dialog that lists what still uses a network that the user wants to remove.
+    """Dialog that lists the objects, such as containers, that prevent the removal of a network.
 
-    Pressing an entry's number disconnects it from the network, after confirmation. The default button is Close.
+    Pressing an object's number disconnects that object from the network, after confirmation. The default button is
+    Close.
     """
 
     docked = False

@@ -1,4 +1,4 @@
-"""Progress shown while waiting for an engine to respond."""
+"""Shows progress messages while a docker command is being prepared, or is waiting for the engine's response."""
 
 from __future__ import annotations
 
@@ -105,9 +105,10 @@ class WaitingForPlan(Prompt):
 
 
 async def show_pending(ui: WaitingUi, change: SentChange, *, takes_time: bool) -> None:
-    """Keeps the user informed while a docker command is pending, such as with ``sent, no response for 5 s``.
+    """Keeps showing how long a docker command has been pending, until cancelled.
 
-    Runs until cancelled.
+    A typical message is ``sent, no response for 5 s``. ``takes_time`` is true for a command that is expected to be
+    slow. The message then says ``running`` instead of ``no response``.
     """
     state = "running" if takes_time else "no response"
     seconds = 0
@@ -121,7 +122,11 @@ async def show_pending(ui: WaitingUi, change: SentChange, *, takes_time: bool) -
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:
-    """Formats ``text`` as the one-line progress message of a running docker command."""
+    """Returns the one-line progress message of a running docker command.
+
+    ``text`` is the status. ``title`` is put in front, unless the status already mentions ``name``, the object being
+    changed. If ``rollout`` is true, ``see :rollouts`` is appended if there is room.
+    """
     named = text if name and name in text else f"{title}: {text}"
     more = f"{named.rstrip('.')}; see :rollouts"
     return more if rollout and width(more) + 2 <= cells else named

@@ -46,7 +46,7 @@ _MAX_OUTPUT = 6
 
 
 class TraceUi(ShellUi, ChangeUi, Protocol):
-    """The app's interface for the connectivity test page, which also opens shells and runs docker commands."""
+    """The app features that the connectivity test page uses, such as opening shells and running docker commands."""
 
 
 class TracePage(FactsPage):
@@ -135,8 +135,9 @@ class TracePage(FactsPage):
         return self.location.scope[-1] if self.location.scope else None
 
     async def _containers_listed(self) -> None:
-        """Waits briefly until the container lists of all connected nodes have loaded, because the test's destination
-        may be one of those containers.
+        """Waits briefly until the container lists of all connected nodes have loaded.
+
+        The destination of the connectivity test may be a container on any node.
         """
         cluster, deadline = self.ui.cluster, time.monotonic() + _LISTING_TIME
         while time.monotonic() < deadline:
