@@ -247,9 +247,10 @@ def redacted_argument(word: str) -> str:
 
 
 def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) -> list[str]:
-    """Redacts an argument list, including the argument after options such as ``--password``.
+    """Replaces the secrets in a list of command-line arguments with ``***``, such as the word after ``--password``.
 
-    ``program`` is the entrypoint that receives the arguments; it determines which short options take a password.
+    ``program`` is the command that receives the arguments. It is needed because short options differ between programs:
+    ``-a`` takes a password for ``redis-cli``, but not for ``ls``.
     """
     options, result, hide = _Options(), list[str](), False
     for word in (*program, *arguments):
@@ -269,10 +270,10 @@ def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) ->
 
 
 def secrets_in(arguments: Sequence[str]) -> Iterator[str]:
-    """Yields the secrets in a list of command-line arguments or ``NAME=value`` variables, such as ``x`` in
-    ``PASSWORD=x``.
+    """Yields the secrets in a list of command-line arguments or environment variables.
 
-    These are the substrings that ``redacted_arguments`` replaces with ``***``.
+    For example, ``PASSWORD=x`` gives ``x``. The secrets are the substrings that ``redacted_arguments`` replaces with
+    ``***``.
     """
     for word, redacted in zip(arguments, redacted_arguments(arguments), strict=True):
         if redacted != word and HIDDEN in redacted:
@@ -354,7 +355,10 @@ class _Options:
         self._may_log_in = program in _LOGIN_CLIENTS or (self._may_log_in and word not in _OTHER_COMMANDS)
 
     def attached(self, word: str) -> str:
-        """Returns the option part of a word that also holds a password: ``-p`` for ``-pHunter2``. Otherwise ``""``."""
+        """Returns the option at the start of a command-line argument, if a password is attached to that option.
+
+        For example, ``-pHunter2`` gives ``-p``. An argument without an attached password gives ``""``.
+        """
         if _WHOLE_OPTION.match(word):
             return ""
         alone = self._without_switches(word)
@@ -412,9 +416,9 @@ def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
 
 
 def _value_of(name: re.Match[str], options: _Options, starts_argument: bool) -> tuple[int, int]:
-    """Returns the (start, end) offsets of the secret that follows ``name``, such as ``x`` in ``--password x``.
+    """Returns the (start, end) offsets of the secret after an option or variable, such as ``x`` in ``--password x``.
 
-    Returns an empty range if no secret follows.
+    ``name`` is the regex match of the option or variable. Returns an empty range if no secret follows.
     """
     text, word, (start, end) = name.string, name[0], name.span()
     option = options.attached(text[start : end + 2]) if word[0] == "-" else ""

@@ -65,7 +65,11 @@ class RouteCache:
         host: Callable[[], str] = lambda: _text(Path("/proc/sys/kernel/hostname")).strip(),
         limit: float = LIMIT,
     ) -> None:
-        """``local`` reads this machine's routes, ``host`` returns its name, and ``limit`` is the timeout per node."""
+        """Creates an empty cache of the nodes' IP routes.
+
+        ``local()`` reads this machine's routes. ``host()`` returns this machine's host name. ``limit`` is the timeout
+        for each node, in seconds.
+        """
         self._cluster, self._clock, self._read_local, self._host, self._limit = cluster, clock, local, host, limit
         self.cached = KnownRoutes()
         self._pending: asyncio.Task[KnownRoutes] | None = None
@@ -136,6 +140,9 @@ class RouteCache:
 
 
 def _short(text: str, name: str) -> str:
-    """Turns an error such as ``node1: Host key changed.`` into ``not checked: host key changed``."""
+    """Shortens an error message into a note that says why a node's routes were not read.
+
+    For example, ``node1: Host key changed.`` becomes ``not checked: host key changed``.
+    """
     reason = text.removeprefix(f"{name}: ").strip().rstrip(".")
     return f"not checked: {reason[:1].lower()}{reason[1:]}" if reason else ""

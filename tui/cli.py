@@ -18,7 +18,8 @@ from tui.options import COMMANDS, VERSION, StartError, StartOptions, UsageError,
 def main(arguments: list[str] | None = None) -> int:
     """Runs ``dnet-tui`` and returns the exit code.
 
-    The code is 1 after a crash, or if the engine's address or the file to replay is unusable; 2 for a usage error.
+    Returns 2 for a usage error. Returns 1 after a crash, for an unusable engine address, or for an unusable replay
+    file.
     """
     # Libraries and child processes must use the same home directory, even in a systemd unit without HOME.
     os.environ["HOME"] = folders.home()
@@ -63,10 +64,10 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _drop_relative_search_paths() -> None:
-    """Removes relative search path entries, so that programs are never looked up in the current directory.
+    """Removes relative directories from ``PATH``, ``LD_LIBRARY_PATH`` and ``PYTHONPATH``.
 
-    Other users may be able to write to that directory, and so replace sh, ssh, docker or a credential helper. Empty
-    entries are removed too, since they also mean the current directory.
+    Programs must never be looked up in the current directory. Other users may be able to write there, and could plant a
+    fake sh, ssh, docker or credential helper. Empty entries are removed too, since they mean the current directory.
     """
     for name in ("PATH", "LD_LIBRARY_PATH", "PYTHONPATH"):
         if absolute := [entry for entry in os.environ.pop(name, "").split(":") if entry.startswith("/")]:

@@ -11,9 +11,12 @@ from backends.model import Key
 class Location:
     """A place in the UI: a view, the objects that the user drilled into, and the filter, sort order and cursor.
 
-    ``view`` is the id of a registered view (``services``, ``overview``, ``logs``, ``yaml``, …). ``scope`` is the drill-
-    down path, outermost first: ``Location("tasks", (service key,))`` shows the tasks of one service. ``cursor`` is the
-    selected object, restored when navigating back.
+    ``view`` is the ID of a view, such as ``services`` or ``logs``.
+
+    ``scope`` holds the keys of the objects that the user drilled into, outermost first. For example,
+    ``Location("tasks", (service_key,))`` shows the tasks of one service.
+
+    ``cursor`` is the selected object. It is selected again when the user navigates back.
     """
 
     view: str

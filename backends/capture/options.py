@@ -11,7 +11,7 @@ DEFAULT_SNAPLEN = 96
 
 @dataclass(frozen=True, slots=True)
 class CaptureOptions:
-    """Which port to capture, and how many bytes of each packet."""
+    """Options of a packet capture: the port to filter on, and how many bytes of each packet to keep."""
 
     port: int = 0
     """The port to capture; 0 captures all ports."""
@@ -21,8 +21,10 @@ class CaptureOptions:
 
     @classmethod
     def of(cls, port: str = "", snaplen: str = "") -> CaptureOptions:
-        """Builds options from a port (``3306`` or ``53/udp``) and a byte count. Raises ``ValueError`` with a message
-        for the user.
+        """Builds the options of a packet capture from text that the user typed.
+
+        ``port`` looks like ``3306`` or ``53/udp``. ``snaplen`` is the number of bytes to keep of each packet. If either
+        is invalid, raises ``ValueError`` with a message for the user.
         """
         number, slash, protocol = port.partition("/")
         valid_protocol = protocol in ("tcp", "udp") if slash else True
@@ -34,9 +36,10 @@ class CaptureOptions:
 
     @classmethod
     def parse(cls, args: Sequence[str]) -> tuple[list[str], CaptureOptions]:
-        """Parses the arguments of a packet capture command into (names of the objects to capture, options).
+        """Parses the arguments of a packet capture command, such as ``web db --port 3306``.
 
-        For example, ``web db --port 3306`` gives the names ``web`` and ``db``. Raises ``ValueError`` for a bad option.
+        Returns the positional arguments (``web`` and ``db``), which say whose traffic to capture, and the parsed
+        options. Raises ``ValueError`` for a bad option.
         """
         names, values = list[str](), {"--port": "", "--bytes": ""}
         rest = [part for word in args for part in (word.split("=", 1) if word.startswith("--") else (word,))]

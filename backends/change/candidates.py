@@ -92,14 +92,15 @@ def _networks(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def service_networks(context: CompletionContext) -> Iterator[Candidate]:
-    """Returns the networks a service can use: swarm-scoped networks and ``host``."""
+    """Returns completion candidates for a service's network: ``host``, and all swarm networks except ingress."""
     networks = context.snapshot.networks.values()
     return _sorted({n.name: _network(n) for n in networks if (n.is_swarm and not n.ingress) or n.name == "host"})
 
 
 def new_network(typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Returns a completion candidate that offers to create a network with the typed name, if the name is valid and
-    unused.
+    """Returns a completion candidate that creates a new overlay network with the name that the user has typed.
+
+    Returns no candidate if that name is invalid or taken, or if dnet-tui is not connected to a manager.
     """
     snapshot = context.snapshot
     if not snapshot.is_manager or not is_valid_name(typed) or find_network(snapshot, typed) is not None:
@@ -162,7 +163,7 @@ def _constraints(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def preferences(context: CompletionContext) -> Iterator[Candidate]:
-    """Returns placement preferences such as ``spread=node.labels.zone``."""
+    """Returns completion candidates for ``--placement-pref``, such as ``spread=node.labels.zone``."""
     values: dict[str, set[str]] = {}
     for node in context.snapshot.nodes.values():
         for kind, labels in (("node", node.labels), ("engine", node.engine_labels)):

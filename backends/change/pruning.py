@@ -61,7 +61,7 @@ class Prune(Request):
         return by_name
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
-        """Parses the filters. Raises ``BadCommand`` for those that the engine would reject."""
+        """Parses this prune command's ``--filter`` values. Raises ``BadCommand`` if the engine would reject one."""
         by_name = self.filters
         for name in by_name:
             if name not in self.accepted:
@@ -72,10 +72,11 @@ class Prune(Request):
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """Returns the label keys that an object must have for ``prune --filter label!=...`` to remove it.
+        """Returns the label keys whose absence protects an object from ``prune --filter label!=...``.
 
-        Normally there are none. The exception is the containerd image store, where ``label!=env=prod`` also keeps
-        images that have no ``env`` label at all.
+        Normally the result is empty: ``label!=env=prod`` protects only objects labelled ``env=prod``. With the
+        containerd image store, that filter also protects images without any ``env`` label. The result is then
+        ``("env",)``.
         """
         return ()
 
@@ -164,9 +165,9 @@ def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> 
 
 
 def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    """Warns if no object has the label in a prune's ``label!=`` filter, which suggests a typo.
+    """Warns about a likely typo in ``prune --filter label!=LABEL``: no object has that label.
 
-    The engine accepts any label, so a typo would remove the objects that the user meant to keep.
+    The filter is meant to protect the labelled objects. With a typo, the prune would remove them.
     """
     labels = [
         obj.labels
@@ -234,9 +235,12 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that builds Docker's API request for a prune, such as ``POST /volumes/prune``.
+    """Returns a function that builds the docker CLI's API request for a prune, such as ``POST /volumes/prune``.
 
-    That request is never sent: dnet-tui deletes the objects one by one instead (see ``delete_each``).
+    The function serves as ``Verb.compile``, which must match the CLI exactly. dnet-tui never sends this request. It
+    deletes the objects one by one instead (see ``delete_each``).
+
+    The ``more`` callback returns extra filters for the request, such as ``{"dangling": "true"}``.
     """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:

@@ -26,14 +26,15 @@ _COMPUTE_TIMEOUT = 600.0
 
 
 class CallPool:
-    """Queue of blocking calls. At most ``size`` run at once, so a hung engine cannot tie up more threads."""
+    """Runs blocking calls on shared threads, a few at a time, so that a hung engine cannot occupy every thread."""
 
     def __init__(
         self, size: int = 4, threads: ThreadPool = THREAD_POOL, excluded_time: Callable[[], float] = lambda: 0.0
     ) -> None:
         """Creates a pool that runs at most ``size`` calls at once.
 
-        Timeouts pause while a response downloads. ``excluded_time()`` returns the total seconds paused so far.
+        ``excluded_time()`` returns a running total of seconds that do not count towards the calls' timeouts. An example
+        is time spent downloading a response.
         """
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[Work] = deque()
@@ -42,12 +43,15 @@ class CallPool:
         self._closed = False
 
     async def run(self, function: Callable[[float], _T], limit: float, what: str) -> _T:
-        """Runs ``function`` on a thread and returns its result. ``what`` names the call in error messages.
+        """Runs ``function`` on a thread and returns its result.
 
-        ``function`` is passed the number of seconds left until the timeout. Raises ``TimedOut`` after ``limit``
-        seconds, including the wait for a free thread. Raises ``Disconnected`` if the pool is closed.
+        ``function`` receives the number of seconds left until the timeout. The ``what`` argument names the call in
+        error messages.
 
-        Cancelling this call does not stop the thread. It runs to completion, and its result is discarded.
+        Raises ``TimedOut`` after ``limit`` seconds, including the wait for a free thread. Raises ``Disconnected`` if
+        the pool is closed.
+
+        Cancelling does not stop a function that has started. The function finishes, and its result is discarded.
         """
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
@@ -71,7 +75,7 @@ class CallPool:
         raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.")
 
     async def compute(self, function: Callable[[], _T]) -> _T:
-        """Runs work that would stall the event loop, such as decoding a large response."""
+        """Runs a slow function on a thread, so that it does not stall the event loop, and returns its result."""
         return await self.run(lambda _: function(), _COMPUTE_TIMEOUT, "the request")
 
     def close(self) -> None:

@@ -59,10 +59,10 @@ def defaults_for(endpoint: str) -> RequestDefaults:
 
 
 def api_version(body: bytes) -> str:
-    """Returns the API version to use, given the response to ``GET /version``.
+    """Returns the newest API version that both dnet-tui and the engine support.
 
-    Raises ``BadResponse`` if the response has no version, or ``Unsupported`` if the engine and dnet-tui support no
-    common version.
+    ``body`` is the engine's response to ``GET /version``. Raises ``BadResponse`` if the response has no version. Raises
+    ``Unsupported`` if the engine is too old or too new.
     """
     newest, oldest = _version_field(body, "ApiVersion"), _version_field(body, "MinAPIVersion")
     if not newest:

@@ -47,8 +47,8 @@ _VERSION_PREFIX = re.compile(r"^/v\d+\.\d+(?=/)")
 class FakeServer:
     """Serves a simulated Docker Engine API on a Unix socket.
 
-    ``scenario`` is the simulated swarm, and ``host`` is the machine whose engine this server acts as. It defaults to
-    the scenario's default host.
+    ``scenario`` is the simulated swarm. ``host`` is the machine whose engine is simulated. If ``host`` is omitted, the
+    scenario's default machine is used.
     """
 
     def __init__(self, scenario: str | Scene = "demo", *, host: FakeHost | None = None) -> None:

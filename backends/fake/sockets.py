@@ -153,7 +153,10 @@ def bridge_address(container_id: str) -> str:
 
 
 def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> Iterator[FakeConnection]:
-    """Yields simulated TCP sockets for both ends of ``flow``. Client ports are numbered from ``first``."""
+    """Yields the client and server sockets of the simulated TCP connections between two services.
+
+    ``first`` is the lowest client port number to use.
+    """
     network = (world.get("network", flow.network) or {}).get("Id", "")
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
     if flow.resolves_once:
@@ -194,7 +197,10 @@ def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> It
 
 
 def _task_endpoints(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns the endpoints that the running tasks of the service ``name`` have on a network, ordered by slot."""
+    """Returns the address of each running task of a service on one network, ordered by slot.
+
+    ``name`` is the service's name.
+    """
     service = world.get("service", name)
     endpoints = []
     for task in world.tasks_of(service["ID"]) if service is not None else ():
@@ -213,7 +219,7 @@ def _by_slot(end: _TaskEndpoint) -> tuple[int, str]:
 
 
 def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -> bool:
-    """Returns whether packets can travel both ways between the node ``caller`` and a task."""
+    """Returns whether packets can travel both ways between a node and a task. ``caller`` is the node's host name."""
     if not target.container_id:
         return False
     hosts = world.hosts[caller], world.hosts[target.host]
@@ -221,7 +227,10 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns the old task addresses of a service in mid-update, to simulate clients that cached them from DNS."""
+    """Returns the addresses of the tasks that a service's ongoing rolling update has already replaced.
+
+    They are used to simulate clients that keep connecting to an old address from a cached DNS answer.
+    """
     service = world.get("service", name) or {}
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}

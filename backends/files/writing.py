@@ -75,9 +75,10 @@ Confirm = Callable[[Overwrite], Awaitable[None]]
 
 
 async def refuse_risk(overwrite: Overwrite) -> None:
-    """Refuses to overwrite files that a failed copy would destroy, such as bind-mounted files.
+    """Raises ``Declined`` if a copy would overwrite files in place, as it must for bind-mounted files.
 
-    This is the default ``confirm`` callback for file copies.
+    Overwriting in place is risky, because a failure midway damages the file. This function is the default ``confirm``
+    callback for file copies.
     """
     if overwrite.risk:
         raise Declined(overwrite.risk)
@@ -110,11 +111,13 @@ async def put(
     *,
     merge: bool = False,
 ) -> None:
-    """Uploads ``items``, a file or a directory tree, to ``path`` in a container.
+    """Uploads a file or a directory tree to ``path`` in a container.
 
-    The caller must already have resolved any symlinks in ``path``. With ``merge``, the items are merged into the
-    existing directory. Raises ``BackendError``. On failure or cancellation, the exception's message describes any files
-    that were changed or left behind.
+    Symlinks in ``path`` must already be resolved. Set ``merge`` to add the items to a directory that already exists at
+    ``path``.
+
+    Raises ``BackendError``. On failure or cancellation, the exception's message describes any files that were changed
+    or left behind.
     """
     upload = _Upload(files, path, items, progress, confirm, merge)
     try:
@@ -206,8 +209,8 @@ class _Upload:
     async def _compare(self) -> None:
         """Checks what already exists at each destination path in the container, before uploading.
 
-        Records whether the upload creates a file there, replaces one, or overwrites a mounted one. Raises ``Conflict``
-        if a path holds something that must not be replaced, such as a directory where a file should go.
+        Records whether each path is new, is an ordinary file, or is a mounted file. Raises ``Conflict`` if a path holds
+        something that must not be replaced, such as a directory where a file should go.
         """
         files = self._files
         sizes = Counter(posixpath.dirname(path) for path in self._items)
@@ -273,9 +276,10 @@ class _Upload:
         return posixpath.join(self._stage_of(path), "new", posixpath.relpath(path, self._base))
 
     def _header(self, path: str, name: str, link_to: str = "") -> tarfile.TarInfo:
-        """Returns the tar header for uploading a file that belongs at ``path`` in a container.
+        """Returns the tar header for one file of an upload to a container.
 
-        The file is extracted to ``name``, which may be a temporary path.
+        ``path`` is the file's final path. ``name`` is the path to extract the file to, which may be temporary. If
+        ``link_to`` is given, the header describes a hard link to that path.
         """
         header = copy.copy(self._items[path].header)
         header.name = posixpath.relpath(name, self._base)
@@ -320,7 +324,8 @@ class _Upload:
     async def _commit(self) -> bool:
         """Moves the uploaded files from their temporary directory in the container to their final paths.
 
-        Returns ``False``, with nothing moved, if that needs hard links and the file system has none.
+        Tries ``mv`` where possible, and otherwise uses hard links. Returns ``False`` if hard links are needed but the
+        file system does not support them. Nothing is moved in that case.
         """
         if not self._stages or (not self._merge and await self._rename()):
             return True
@@ -531,7 +536,10 @@ def _digest(source: IO[bytes]) -> bytes:
 
 
 async def run_to_completion(work: Coroutine[None, None, _T]) -> _T:
-    """Awaits ``work`` and lets it finish even if the caller is cancelled once. A second cancellation stops it."""
+    """Awaits the coroutine ``work`` and returns its result, ignoring the first cancellation of the caller.
+
+    A second cancellation stops the coroutine.
+    """
     task = asyncio.ensure_future(work)
     try:
         return await asyncio.shield(task)

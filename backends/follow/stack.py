@@ -77,7 +77,7 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
 
 
 def untranslated(transit: Transit) -> NetworkFault | None:
-    """Detects a NOTRACK rule that makes a packet skip a NAT rule that would otherwise match it."""
+    """Detects a packet that was not NATed because a NOTRACK firewall rule exempted it from connection tracking."""
     decision = transit.decision()
     if decision is None or (rule := decision.altered) is None or "NOTRACK" not in rule.rule.upper():
         return None
@@ -187,9 +187,10 @@ def clamp_command(address: str, mtu: int) -> str:
 
 
 def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]) -> Iterator[NetworkFault]:
-    """Yields reasons other than routes and firewall rules why the kernel dropped a packet in one network namespace.
+    """Yields possible reasons why the kernel dropped a packet in one network namespace.
 
-    Examples are a full conntrack table, an expired TTL, the MTU, an IPsec policy and a bad checksum.
+    Examples are a full conntrack table, an expired TTL, the MTU, an IPsec policy and a bad checksum. Routes and
+    firewall rules are not checked here.
     """
     space, packet, capture = transit.namespace, transit.packet, journey.captures[transit.namespace]
     count, limit = (capture.settings.get(f"netfilter/nf_conntrack_{name}", 0) for name in ("count", "max"))
@@ -220,7 +221,11 @@ def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]
 
 
 def _ipsec(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
-    """Yields the IPsec policies that block a packet, or that require encryption while XFRM error counters increase."""
+    """Reports the IPsec policies that stop a packet.
+
+    A policy may block the packet outright. Or it may require encryption through a tunnel that does not work. The tunnel
+    counts as broken if the kernel's XFRM error counters increased during the test.
+    """
     space, packet, state = transit.namespace, transit.packet, transit.routing
     directions = ("out",) if transit.arrival is None else ("in",) if transit.is_local else ("fwd", "out")
     failures = [name for name in journey.captures[space].counters if name.startswith("Xfrm")]
@@ -237,7 +242,8 @@ def _ipsec(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
         elif failures:
             message = f"An IPsec policy on {space} requires encryption for {traffic}, but no tunnel carries them."
             hint = "repair that tunnel; if the policy is left over, remove it with ip xfrm policy delete"
-            yield fault_in(space, FaultCause.ENCRYPTION, message, "", f"{failures[0]} rose during the test", hint)
+            detail = f"the IPsec error counter {failures[0]} increased during the test"
+            yield fault_in(space, FaultCause.ENCRYPTION, message, "", detail, hint)
 
 
 def _expired(journey: Journey, transit: Transit, earlier: Sequence[Transit]) -> NetworkFault:

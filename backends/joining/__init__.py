@@ -1,1 +1,1 @@
-"""Joins machines to the swarm: checks them, joins them and watches them until they are ready."""
+"""Adds machines to the swarm: checks that each can join, joins it, and waits until the new node is ready."""

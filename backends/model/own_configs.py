@@ -18,16 +18,20 @@ _NAME = r"dnet-tui\.(.+)\.(?:lock|revision-([0-9]{1,9}))"
 
 
 def parse_own_name(name: str) -> tuple[str, str] | None:
-    """Parses the name of a config that dnet-tui created into (stack, revision number); ``None`` for other names.
+    """Extracts (stack, revision number) from the name of one of dnet-tui's own swarm configs.
 
-    ``dnet-tui.shop.revision-3`` gives ``("shop", "3")``, and ``dnet-tui.shop.lock`` gives ``("shop", "")``.
+    ``dnet-tui.shop.revision-3`` gives ``("shop", "3")``. ``dnet-tui.shop.lock`` gives ``("shop", "")``. A name of any
+    other form gives ``None``.
     """
     match = re.fullmatch(_NAME, name) if name.startswith("dnet-tui.") else None
     return (match[1], match[2] or "") if match else None
 
 
 def is_own_config(config: Config) -> bool:
-    """Returns whether dnet-tui created a config to record a stack's deploy, or to lock a stack during a deploy."""
+    """Returns whether ``config`` was created by dnet-tui for its own use.
+
+    Such a config either records one deploy of a stack, or locks a stack during a deploy.
+    """
     parsed = parse_own_name(config.name)
     if parsed is None:
         return False

@@ -95,12 +95,16 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 def sniff(
     seconds: float, report: "Callable[..., None]", marks: int = 0, interval: float = 0, marker: str = ""
 ) -> "dict[str, Any]":
-    """Counts overlay network packets before and after this node's firewall, to show whether it drops them.
+    """Counts overlay network packets before and after this node's firewall, to show whether the firewall drops them.
 
-    ``marks`` is the number of distinct test packets to wait for; they are recognized by the text ``marker``. If
-    ``marks`` is 0, ESP packets are counted instead. ``report`` is called with the counts so far: at the start, and then
-    every ``interval`` seconds unless that is 0. The ``seconds`` field of a result is the period for which the counts
-    are complete, even if this process was short of CPU time.
+    ``marks`` is the number of distinct test packets to wait for. A test packet contains the text in ``marker``. If
+    ``marks`` is 0, encrypted (ESP) packets are counted instead of test packets.
+
+    ``report`` is called with the counts at the start. If ``interval`` is not 0, it is called again every ``interval``
+    seconds.
+
+    Each result has a ``seconds`` field, which says how long a period the counts cover. That period can be shorter than
+    the elapsed time, because a process that is short of CPU reads its packets late.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     raw_sockets = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (_ESP, _UDP)[: 2 if marks else 1]]
@@ -140,7 +144,11 @@ def sniff(
 
 
 def _key(data: bytes, stage: str, marks: int) -> "tuple[str, ...]":
-    """Returns the key under which a captured packet is counted: (``stage``, source IP, destination IP, content)."""
+    """Returns the key under which a captured packet is counted: (stage, source IP, destination IP, payload).
+
+    ``stage`` is ``sent``, ``arrived`` (before the firewall) or ``passed`` (after the firewall). If ``marks`` is 0, ESP
+    packets are being counted, and the word ``encrypted`` replaces the payload.
+    """
     payload = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :]
     content = payload.decode("ascii", "replace") if marks else "encrypted"
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), content)

@@ -1,5 +1,8 @@
-"""The relay service: temporary swarm services through which dnet-tui reaches nodes without an SSH login.
+"""Lets dnet-tui reach every node without SSH, using only a manager's Docker API.
 
-It needs only a manager's Docker API. A *relay task* runs on each node and connects to a relay container on the manager
-(the *hub*), which forwards the connection to dnet-tui. A *run* lasts from the start of a hub until that hub stops.
+To do so, dnet-tui deploys temporary swarm services, which together are called the *relay service*. A *relay task* runs
+on each node and connects to the *hub*, a container on the manager. The hub passes traffic between these tasks and
+dnet-tui.
+
+In this package, a *run* means the lifetime of one hub.
 """

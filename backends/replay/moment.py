@@ -25,7 +25,7 @@ MAX_EVENTS = 5000
 
 
 class NotRecorded(BackendError):
-    """A replay was asked for something that only a live cluster has."""
+    """Raised during a replay if the recording lacks the requested data, or if an operation needs a live cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,7 +54,7 @@ class ReplayedMoment:
 
 
 def recorded_spans(recording: RecordedHistory) -> Spans:
-    """Returns the recorded periods. Raises ``NotRecorded`` if there are none."""
+    """Returns the periods of time that a recording covers. Raises ``NotRecorded`` if the recording is empty."""
     if not (spans := tuple(recording.spans())):
         raise NotRecorded("The recording is empty.", hint="Let `dnet-tui record` run for a few seconds first.")
     return spans
@@ -68,10 +68,13 @@ def read_moment(
     *,
     settle: bool = False,
 ) -> ReplayedMoment:
-    """Loads the cluster's data for the recorded time nearest to ``at``, after applying ``steps`` to that time. Blocks.
+    """Loads the cluster's data for one point in time from a recording. Does blocking I/O.
 
-    Set ``settle`` if ``at`` is the time of an event, such as a task failure. The time is then moved forward by up to a
-    few seconds, to when the recorded state first reflects the event.
+    Starts from the recorded time that is nearest to the timestamp ``at``. Each item of ``steps`` then moves that time
+    forwards or backwards. ``graphs`` names the metric histories to load.
+
+    Pass ``settle=True`` if ``at`` is the time of an event, such as a task failure. The recorded state can lag an event
+    by a few seconds, so the starting time is moved forward until the state reflects the event.
     """
     spans = recorded_spans(recording)
     wanted, at = at, nearest_recorded(spans, at)
@@ -113,7 +116,6 @@ def read_state(recording: RecordedHistory, at: float) -> Snapshot:
 
 def _settled(link: Link) -> Link:
     if link.state is LinkState.CONNECTING:
-        link = structs.replace(
-            link, state=LinkState.UNREACHABLE, problem=link.problem or "The recorder had not connected to it yet."
-        )
+        problem = link.problem or "The node was not connected yet at this point in the recording."
+        link = structs.replace(link, state=LinkState.UNREACHABLE, problem=problem)
     return structs.replace(link, next_try=None)

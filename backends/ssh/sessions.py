@@ -118,7 +118,8 @@ class Sessions:
     async def take(self, use: StreamUse = StreamUse.SHORT) -> SessionSlot:
         """Reserves a session on this SSH connection, waiting until one is free.
 
-        A low-priority caller (``StreamUse.SPARE``) may get ``Unreachable`` instead.
+        An optional stream (``StreamUse.SPARE``) does not wait if the limit on long-lived sessions is reached. In that
+        case, raises ``Unreachable``.
         """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is StreamUse.SPARE and not self.has_room_for(use):
@@ -181,7 +182,11 @@ class Sessions:
             self._dropped_at = asyncio.get_running_loop().time()
 
     def _wake_next(self) -> None:
-        """Wakes the first caller of ``take`` that can stop waiting, either to get an SSH session or to give up."""
+        """Wakes the first waiting caller of ``take`` for which an SSH session is now free.
+
+        A caller that wants an optional stream (``StreamUse.SPARE``) is also woken if the limit on long-lived sessions
+        is reached. That caller then fails instead of waiting.
+        """
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)
             if (self.used < self.limit and has_room) or (use is StreamUse.SPARE and not has_room):

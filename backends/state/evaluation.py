@@ -1,5 +1,6 @@
-"""Computes the health of all services in the cluster, and caches each result until the service, its tasks or the nodes
-change.
+"""Computes and caches the health of every service in the cluster.
+
+A service's health is recomputed when that service, its tasks or the nodes change.
 """
 
 from __future__ import annotations

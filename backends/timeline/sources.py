@@ -51,7 +51,10 @@ class StackRevision:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recorded:
-    """The data loaded from a recording for a timeline's period. Successive versions of an object are oldest first."""
+    """The data that was loaded from a recording in order to build a timeline.
+
+    If a list has several versions of one object, the oldest version comes first.
+    """
 
     spans: Sequence[tuple[float, float]] = ()
     events: Sequence[Event] = ()

@@ -73,10 +73,11 @@ async def read_spec_changes(engine: Engine, snapshot: Snapshot, since: float) ->
 
 
 def _replacements(tasks: Iterable[Task], since: float) -> list[tuple[Task, Task]]:
-    """Selects up to ``_MAX_REPLACEMENTS`` (old task, new task) pairs whose specs are worth fetching and comparing.
+    """Returns (old task, new task) pairs, in which the new task replaced the old task after the time ``since``.
 
-    The selection is spread across services and ten-minute periods. Within each, it prefers old tasks that had not
-    failed, and then the newest pairs.
+    The specs of these tasks must be fetched, so at most ``_MAX_REPLACEMENTS`` pairs are returned. To choose them, the
+    pairs are grouped by service and ten-minute period, and taken from each group in turn. Within a group, pairs whose
+    old task had not failed come first. Next, newer pairs come before older ones.
     """
     pairs = [pair for slot in slots_of(tasks).values() for pair in pairwise(slot) if (pair[1].created or 0) >= since]
     pairs.sort(
@@ -94,8 +95,9 @@ def _replacements(tasks: Iterable[Task], since: float) -> list[tuple[Task, Task]
 def _only_placement(before: Spec, after: Spec) -> bool:
     """Returns whether two task specs differ only in ``Placement``.
 
-    Such a difference may come from a much older update: Swarm does not replace a task whose node meets the new
-    constraints.
+    Such a difference does not show that the service was just updated. When an update changes only the constraints,
+    Swarm keeps a task whose node still meets them. The task then carries the old ``Placement`` until it is replaced,
+    perhaps much later.
     """
     old, new = (as_object(spec["TaskTemplate"]) for spec in (before, after))
     return old != new and {**old, "Placement": None} == {**new, "Placement": None}
@@ -104,9 +106,10 @@ def _only_placement(before: Spec, after: Spec) -> bool:
 async def read_task_changes(
     engine: Engine, snapshot: Snapshot, tasks: Sequence[Task], since: float
 ) -> dict[str, tuple[str, ...]]:
-    """Returns how each new task's spec differs from that of the task it replaced, by the new task's ID.
+    """Compares the spec of each task created after ``since`` with the spec of the task that it replaced.
 
-    This distinguishes a service update from a task that was only restarted or moved to another node.
+    Returns the differences, keyed by the new task's ID. Differences mean that the service was updated. Without any, the
+    task was only restarted or moved to another node.
     """
     pairs = await asyncio.to_thread(_replacements, tasks, since)
     raw, networks = (

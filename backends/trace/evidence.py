@@ -25,7 +25,10 @@ DOCKER_DNS = "127.0.0.11"
 
 @dataclass(frozen=True, slots=True)
 class SizeTest:
-    """A planned MTU test: ``sender`` pings ``address`` with ``size`` bytes, the connection's largest packet size."""
+    """A planned MTU test, in which ``sender`` pings ``address`` with a packet of ``size`` bytes.
+
+    The size is that of the largest packet that the connection under test would send.
+    """
 
     sender: TraceEndpoint
     address: str
@@ -36,7 +39,7 @@ class SizeTest:
 
 @dataclass(slots=True)
 class Evidence:
-    """Raw results of the DNS lookups, pings and connection attempts that test if ``source`` reaches ``target``."""
+    """The raw results of one connectivity test, such as DNS lookups, pings and connection attempts."""
 
     view: NetworkState
     source: TraceEnd
@@ -89,14 +92,17 @@ class Evidence:
     """
 
     def route_mtu(self, endpoint: TraceEndpoint, address: str) -> int:
-        """Returns the MTU of the route from the container or node ``endpoint`` to ``address``; 0 if unknown."""
+        """Returns the MTU of the interface through which a container or node sends to ``address``; 0 if unknown."""
         inside, node = self.view.containers.get(endpoint.id), self.view.nodes.get(endpoint.node_id)
         interfaces = inside.interfaces if inside is not None else node.interfaces if node is not None else ()
         route = self.routes.get((endpoint.name, address))
         return next((one.mtu for one in interfaces if route is not None and one.name == route.interface), 0)
 
     def gossip(self, target: str) -> dict[str, str]:
-        """Returns the results of connecting to the gossip port of the node ``target``, by the calling node's ID."""
+        """Returns the result of each node's attempt to connect to the gossip port (7946/tcp) of one node.
+
+        ``target`` is the ID of the node that was connected to. The keys are the IDs of the connecting nodes.
+        """
         calls = {a: result for (a, b, port), result in self.port_checks.items() if (b, port) == (target, GOSSIP_TCP)}
         return {a: "timed out" if result == "lost" else result for a, result in calls.items()}
 
@@ -136,7 +142,10 @@ class Evidence:
         return next((id for id, one in self.view.snapshot.networks.items() if one.ingress), "")
 
     def mesh_backends(self) -> list[TraceEndpoint]:
-        """Returns the tasks to which the routing mesh forwards the published port."""
+        """Returns the tasks to which the routing mesh forwards the port under test.
+
+        The list is empty if that port is not published in ingress mode.
+        """
         service, port = self.target.service, (self.ports[0] if self.ports else 0, self.protocol, "ingress")
         is_mesh = service is not None and any((one.published, one.protocol, one.mode) == port for one in service.ports)
         return [one for one in self.target.backends[:MAX_REPLICAS] if is_mesh and self.ingress in one.addresses]
@@ -163,7 +172,8 @@ def names_of(end: TraceEnd) -> list[str]:
 
 
 def mesh_of(node: TraceEndpoint) -> TraceEndpoint:
-    """Returns a ``TraceEndpoint`` for a node's ``ingress_sbox`` namespace, to run tests from the routing mesh's load
-    balancer.
+    """Returns the routing mesh's load balancer on a node, as an endpoint from which to run network tests.
+
+    The load balancer is in Docker's ``ingress_sbox`` network namespace.
     """
     return TraceEndpoint(f"ingress on {node.name}", node.node_id, "ingress_sbox")

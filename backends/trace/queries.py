@@ -28,9 +28,9 @@ _INSPECT_TIMEOUT = 1.0
 
 
 def servers_of(evidence: Evidence, client: TraceEndpoint, *, external: bool) -> list[str]:
-    """Returns the addresses of the first two DNS servers that the container or node ``client`` uses.
+    """Returns the addresses of the first two DNS servers that a container or node uses.
 
-    If ``external`` is set, also returns the first two upstream servers that Docker's embedded DNS server forwards to.
+    With ``external=True``, also returns the first two upstream servers that Docker's embedded DNS server forwards to.
     """
     inside = evidence.view.containers.get(client.id)
     if inside is None:
@@ -44,10 +44,10 @@ def servers_of(evidence: Evidence, client: TraceEndpoint, *, external: bool) -> 
 
 
 async def follow_queries(cluster: Cluster, evidence: Evidence, client: TraceEndpoint, *, external: bool) -> None:
-    """Sends a UDP test packet to each of the client's DNS servers, and captures it along its path to see how far it
-    gets.
+    """Tests how far a packet gets from a container or node towards each of its DNS servers.
 
-    The results are stored in ``evidence``.
+    Sends a UDP test packet to each server, and captures the packet along its path. The results are stored in
+    ``evidence``. With ``external=True``, the upstream servers of Docker's embedded DNS server are tested too.
     """
     inside = evidence.view.containers.get(client.id)
     if inside is not None and external:
@@ -80,7 +80,10 @@ async def follow_queries(cluster: Cluster, evidence: Evidence, client: TraceEndp
 
 
 def blocked_query(pair: Pair, name: str) -> NetworkFault | None:
-    """Reports the firewall rule, route or interface that blocks the source container's DNS queries, if any."""
+    """Reports the firewall rule, route or interface that blocks a container's DNS queries, if any.
+
+    The container is ``pair.a``. ``name`` is the host name that failed to resolve.
+    """
     for (client, server), fate in pair.evidence.queries.items():
         is_unanswered = (
             fate.fault is not None and fate.ended.at == pair.a.id and owner_of(pair.snapshot, server, pair.a) is None
@@ -93,8 +96,10 @@ def blocked_query(pair: Pair, name: str) -> NetworkFault | None:
 
 
 def silent_servers(pair: Pair, name: str, result: str) -> NetworkFault:
-    """Builds the problem report for an external name whose DNS lookup fails, although the node does not block the
-    queries.
+    """Reports that a container's DNS servers fail to resolve a host name outside the swarm.
+
+    Use this only if nothing on the container's node blocks the queries. ``result`` says how the lookup failed, such as
+    ``timed out``.
     """
     if server := pair.evidence.working_servers.get(pair.a.name):
         message = f"Docker's DNS server in {pair.a.name} cannot resolve {name} ({result}), although {server} can."

@@ -1,5 +1,6 @@
-"""Creates the right type of connection for a Docker engine's URL, and exposes any connection as a local unix socket
-that the docker CLI can use.
+"""Creates the right type of connection for a Docker engine's URL.
+
+Can also expose a connection as a local unix socket, for use by the docker CLI.
 """
 
 from __future__ import annotations
@@ -37,10 +38,10 @@ def transport_for(spec: EndpointSpec) -> NodeLink:
 
 @contextlib.asynccontextmanager
 async def local_socket(link: NodeLink) -> AsyncIterator[str]:
-    """Yields the path of a local unix socket that connects to the Docker engine behind the open connection ``link``.
+    """Yields the path of a local unix socket that leads to a Docker engine.
 
-    If there is no such socket, as with SSH, a temporary one forwards to the engine. Raises ``Unreachable`` if it cannot
-    be created.
+    ``link`` is an open connection to that engine. Some connections, such as SSH, have no local socket. For those, a
+    temporary socket forwards to the engine. Raises ``Unreachable`` if the temporary socket cannot be created.
     """
     if link.socket_path:
         yield link.socket_path

@@ -37,7 +37,10 @@ async def reports(
 ) -> AsyncIterator[LoadReport]:
     """Polls Docker's stats API and yields container metrics, slowly enough to keep the engine's CPU usage low.
 
-    ``memory`` is the host's total RAM, which Docker reports as the limit of a container that has none.
+    ``every()`` returns the minimum number of seconds between polls. ``shown()`` returns the short IDs of the containers
+    on screen, which get priority on a host with many containers.
+
+    ``memory`` is the host's total RAM. Docker reports that amount as the memory limit of an unlimited container.
     """
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_MAX_CONCURRENT)

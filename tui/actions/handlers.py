@@ -75,8 +75,8 @@ class ChangeHandler(Struct, frozen=True):
 class GoToFound(Struct, frozen=True):
     """Action handler that navigates to a page related to the selected object, such as the node of a task.
 
-    ``locate`` returns that page's ``Location``, or a message if there is no such page. Use the ``applies`` method as
-    the action's ``when`` condition, so that the action is disabled in that case.
+    ``locate`` returns that page's ``Location``, or a message if there is no such page. To disable the action while
+    there is no such page, pass the ``applies`` method as the action's ``when`` condition.
     """
 
     locate: Callable[[ActionContext, Key], Location | str]
@@ -117,9 +117,10 @@ program_command = partial(ActionSpec, group="Program")
 
 
 def page_action(id: str, title: str, help: str, *keys: str, call: str = "", **fields: Any) -> ActionSpec:
-    """Builds an action that the current page handles. ``fields`` are those of ``ActionSpec``.
+    """Builds an action that the current page handles. ``fields`` are passed on to ``ActionSpec``.
 
-    By default, the ID ``files.up`` means: on the ``files`` page, call the handler ``files-up``.
+    By default, ``id`` determines both the page and the handler. For example, the action ``files.up`` is available on
+    the ``files`` page, and calls that page's ``files-up`` handler. Pass ``call`` to name a different handler.
     """
     fields.setdefault("views", frozenset({id.partition(".")[0]}))
     run = CallHandler(call or id.replace(".", "-"))

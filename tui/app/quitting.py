@@ -22,9 +22,10 @@ _MAX_ROWS = 5
 def confirm_leaving(
     workspace: Workspace, ending: Sequence[Workspace], leave: Callable[[], None], *, quitting: bool
 ) -> None:
-    """Calls ``leave``, which quits or closes the clusters in ``ending``. Asks first if any of them has unfinished work.
+    """Quits dnet-tui or closes clusters, asking the user first if that would end unfinished work.
 
-    The confirmation appears in ``workspace``, the cluster on screen.
+    ``ending`` holds the clusters that will be closed. The ``leave`` callback does the actual quitting or closing.
+    ``workspace`` is the cluster on screen, where the prompt appears.
     """
     if isinstance(workspace.prompt_pane.prompt, LeavePrompt):
         workspace.hint(f"y: {workspace.prompt_pane.prompt.verb.lower()}; n or esc: stay")

@@ -63,7 +63,10 @@ def outcome(target: ShellTarget, command: str, end: ShellEnd | None) -> str:
 
 @contextlib.contextmanager
 def _opening(workspace: Workspace) -> Iterator[None]:
-    """Clears the "opening …" status message if the ``with`` block fails, or shows "cancelled" if the user cancels."""
+    """Resets the status message if opening a shell in the ``with`` block does not succeed.
+
+    After an error, the message is cleared. If the user cancels, the message becomes "cancelled".
+    """
     try:
         yield
     except _Cancelled:
@@ -78,9 +81,11 @@ async def run_shell(
 ) -> None:
     """Runs an interactive shell or command in a container or on a node.
 
-    With ``docked``, it opens in a pane inside the UI; otherwise it takes over the user's terminal. With ``one_off``, it
-    runs in a temporary copy of the service ``key``. Raises ``BackendError`` if it cannot start, for example because the
-    image has no shell or the container has stopped.
+    By default, the shell takes over the user's terminal. With ``docked=True``, it opens in a pane inside the UI. With
+    ``one_off=True``, it runs in a temporary copy of the service that ``key`` identifies.
+
+    Raises ``BackendError`` if the shell cannot start, for example because the image has no shell or the container has
+    stopped.
     """
     with _opening(workspace):
         if one_off:
@@ -162,9 +167,10 @@ async def _open(
     one_off: OneOff | None = None,
     into: Shell | None = None,
 ) -> None:
-    """Starts a shell, and shows it in a pane if ``docked``, otherwise directly in the user's terminal.
+    """Starts a shell and shows it to the user.
 
-    ``into`` is a shell that has exited; if given, the new shell reuses its pane.
+    With ``docked=True``, the shell appears in a pane. Otherwise it takes over the user's terminal. To reuse the pane of
+    a shell that has exited, pass that shell as ``into``.
     """
     snapshot, key, request, tools_note = workspace.cluster.snapshot, target.key, target.request, ""
     if not is_connected(snapshot, target.node_id):
@@ -190,7 +196,7 @@ async def _open(
         shell.send(typed)
         workspace.dock.enter(workspace.dock.add_shell(shell, shell.emulator))
         if prefix:
-            workspace.hint(f"{workspace.keymap.prefix_label} and the keys after it were dropped; the shell was opening")
+            workspace.hint(f"the shell was not ready, so keys from {workspace.keymap.prefix_label} on were ignored")
         return
     if docked:
         workspace.show_toast(shell.no_emulator, "warn")
@@ -202,13 +208,14 @@ class _Cancelled(Exception):
 
 
 async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
-    """Chooses where a debug shell gets its programs: from the configured tools image, or from the node itself.
+    """Chooses the binaries for a debug shell, which is a shell in the network namespace of a container or node.
 
-    Returns (image, description). The image is empty if the node's programs are used. The description is printed when
-    the shell opens.
-
-    If using the node's programs needs a privileged container, asks the user first. Raises ``_Cancelled`` if the user
+    The binaries come from the configured tools image if the node has that image. Otherwise the node's own binaries are
+    used. That may need a privileged container, in which case the user is asked first. Raises ``_Cancelled`` if the user
     declines.
+
+    Returns (image, description). The image is empty if the node's binaries are used. The description is printed when
+    the shell opens.
     """
     from backends.debug_tools import has_image
     from backends.probe.probes import PrivilegeMethod
@@ -218,11 +225,11 @@ async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
     node = workspace.cluster.snapshot.node_name(node_id) or "this machine"
     workspace.hint(f"checking access to {node}; esc cancels")
     if image and await has_image(workspace.cluster, node_id, image):
-        return image, f"tools from {image}"
+        return image, f"binaries from {image}"
     if not await prepare_node_access(workspace, (node_id,), optional=False):
         raise _Cancelled
     (access,) = await workspace.cluster.inside.check_access((node_id,))
-    return "", f"tools from {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
+    return "", f"binaries from {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
 
 
 async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSession:
@@ -262,20 +269,19 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
 
 
 def _is_interactive_shell(command: tuple[str, ...]) -> bool:
-    """Returns whether ``command`` starts an interactive shell, such as ``bash -l``, as opposed to ``ls`` or ``sh -c
-    ls``.
+    """Returns whether ``command`` starts an interactive shell.
 
-    The output of other commands must stay on screen after they exit, so that the user can read it.
+    True for ``bash -l``. False for ``ls`` and for ``sh -c ls``.
     """
     options = all(arg.startswith("--") or (arg.startswith("-") and "c" not in arg) for arg in command[1:])
     return not command or (command[0].endswith("sh") and options)
 
 
 async def _run_in_terminal(workspace: Workspace, shell: Shell, greeting: str) -> None:
-    """Connects the user's terminal to a shell until the shell ends or the user detaches with the prefix key
-    (``ctrl+]``).
+    """Connects the user's terminal to a shell until the shell ends or the user detaches (``ctrl+]`` by default).
 
-    If the shell dies, waits for Enter, so that keys meant for the shell do not trigger dnet-tui's shortcuts.
+    If the shell ends unexpectedly, waits for Enter before returning to the UI. The user may still be typing, and those
+    keys must not trigger dnet-tui's shortcuts.
     """
     command, prefix = shell.target.request.command, workspace.keymap.prefix.encode()
     show_output, typing = not _is_interactive_shell(command), False

@@ -70,7 +70,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """The display names of the client, the server and ``self.peer``."""
+        """Three display names: the client, the server, and the end of the connection that this row's actions target."""
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
@@ -79,10 +79,10 @@ def _name(flow_endpoint: FlowEndpoint) -> str:
 
 
 def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterator[TrafficRow]:
-    """Yields table rows that show the network traffic of ``of``, such as a service, container or node.
+    """Yields table rows that show the network traffic of one service, container, node or other object.
 
-    The rows cover its inbound and outbound connections and the ports it listens on. If ``of`` is ``None``, yields a row
-    for every client-server pair instead.
+    ``of`` is that object's key. The rows cover its inbound connections, outbound connections and listening ports. If
+    ``of`` is ``None``, yields a row for every client-server pair in the cluster instead.
     """
     if of is None:
         yield from (_pair("", flow, flow.called if flow.called.key else flow.caller) for flow in traffic.flows)
@@ -116,7 +116,10 @@ def _via_label(flow: Flow) -> str:
 
 
 def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key]) -> Iterator[TrafficRow]:
-    """Yields a table row for each port that the object ``of`` listens on.
+    """Yields a table row for each port that a service, container or node listens on.
+
+    ``of`` is that object's key. ``own`` has the keys of all objects whose traffic belongs to it, such as a node's
+    containers.
 
     A port that several replicas listen on appears once. For a node, each container's ports are listed separately.
     """
@@ -192,9 +195,10 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
-    """Adds the details of one client's connections to one server to the detail pane.
+    """Adds the details of the connections between one client and one server to the detail pane.
 
-    Returns the connection counts per client task and per server task as (label, text) pairs, for small terminals.
+    Small terminals show a compact pane instead. For that pane, returns up to two (label, text) rows. They give the
+    number of connections of each client task and of each server task.
     """
     sign = bullet("ok") if flow.now else bullet("ended")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
@@ -222,7 +226,10 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
 
 
 def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
-    """Counts the open connections of ``flow`` per task, as (counts by client task, counts by server task)."""
+    """Counts how many of the open connections between a client and a server belong to each task.
+
+    Returns one counter for the client's tasks and one for the server's tasks. Both are keyed by task name.
+    """
     traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
         pairs = _BY_SERVICE.get(ctx.snapshot, (traffic,), lambda: _by_service(traffic, ctx.snapshot))
@@ -243,7 +250,7 @@ class _PeerPair(NamedTuple):
 
 
 def _by_service(traffic: Traffic, snapshot: Snapshot) -> dict[_PeerPair, list[Flow]]:
-    """Groups the open connections between tasks by the tasks' services."""
+    """Groups the open task-to-task connections by client service, server service, port and network path."""
     grouped = defaultdict[_PeerPair, list[Flow]](list)
     for flow in traffic.flows:
         if flow.now:

@@ -119,8 +119,9 @@ def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
 
 
 def not_recorded(ctx: RenderContext, kinds: Set[Kind]) -> tuple[Line, ...]:
-    """Returns the ``Not recorded at this time: …`` message, which names the object types in ``kinds`` that a replay
-    lacks.
+    """Returns a message for a replay that lacks some data, such as ``Not recorded at this time: volumes.``
+
+    ``kinds`` holds the object types that the view needs.
     """
     missing = listing([f"{kind.value}s" for kind in Kind if kind in kinds and kind not in ctx.snapshot.listed])
     return (BLANK, line("  ", bullet("unknown"), (f"Not recorded at this time: {missing}.", "strong bold")))
@@ -161,9 +162,10 @@ def connecting(ctx: RenderContext, session: Session) -> Line:
 
 
 def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
-    """Returns the message for a view that needs a swarm manager when the connected node is not one.
+    """Returns a message that says why a view is empty: the connected node is not a swarm manager.
 
-    It says why the view is empty and what still works. The result is empty on a manager and for other views.
+    The message also says what still works. The result is empty if the node is a manager, or if the view needs no
+    manager.
     """
     snapshot = ctx.snapshot
     engine = snapshot.engine
@@ -296,7 +298,8 @@ def no_engine(endpoint: str, problem: str) -> str:
 
 
 def is_loading(snapshot: Snapshot, kinds: Set[Kind]) -> bool:
-    """Returns whether dnet-tui is still connecting, or has not yet loaded all the object types in ``kinds`` for the
-    first time.
+    """Returns whether dnet-tui is still connecting, or is still waiting for its first data.
+
+    ``kinds`` holds the object types to wait for, such as services and nodes.
     """
     return snapshot.link.state is LinkState.CONNECTING or (snapshot.is_manager and not kinds <= snapshot.listed.keys())

@@ -117,7 +117,10 @@ def _show_table(state: StackState, style: plain.Style) -> None:
 
 
 def _summary(stack: str, revision: Revision, changes: _Changes | None) -> str:
-    """Summarises what one deploy of a stack changed: ``deploy: changed web (image, env MODE); created cache``."""
+    """Summarises one deploy of a stack in a line: the action, the affected services, and their changed settings.
+
+    Example: ``deploy: changed web (image); created cache``.
+    """
     if revision.problem:
         return f"cannot be read: {revision.problem}"
     action = redacted_text(revision.data.action) or "-"

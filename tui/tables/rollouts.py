@@ -46,7 +46,7 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> Service | None:
 
 
 def _last(service: Service) -> float:
-    """Returns when a service was last changed, or when its update started if that is still in progress."""
+    """Returns the time of a service's latest change. During a rolling update, returns the update's start time."""
     update = service.update
     if update is not None and update.started is not None and update.completed is None:
         return update.started

@@ -29,9 +29,10 @@ def reference_error(text: str) -> str:
 
 
 def with_tag(text: str) -> str:
-    """Returns a reference in Docker's short ("familiar") form, with ``:latest`` added if it has neither tag nor digest.
+    """Adds ``:latest`` to an image reference that has no tag or digest.
 
-    An invalid reference is returned unchanged, for the engine to reject.
+    The result is in Docker's short form: ``docker.io/library/nginx`` gives ``nginx:latest``. An invalid reference is
+    returned unchanged, so that the engine rejects it.
     """
     if reference_error(text):
         return text
@@ -41,7 +42,7 @@ def with_tag(text: str) -> str:
 
 
 def with_digest(text: str, digest: str) -> str:
-    """Adds a digest to the reference, unless it already has one."""
+    """Appends ``@digest`` to an image reference. A reference that is invalid or has a digest is left unchanged."""
     name, tag, own = _split(text)
     if reference_error(text) or own:
         return text
@@ -58,12 +59,12 @@ def name_and_tag(text: str) -> tuple[str, str]:
 
 
 def registry_of(text: str) -> str:
-    """Returns the image's registry, ``docker.io`` by default."""
+    """Returns the registry in an image reference, or ``docker.io`` if the reference names no registry."""
     return _domain(_split(text)[0])[0]
 
 
 def _split(text: str) -> tuple[str, str | None, str | None]:
-    """Splits a reference into (name, tag, digest)."""
+    """Splits an image reference such as ``nginx:1.27@sha256:…`` into (name, tag, digest)."""
     name, at, digest = text.partition("@")
     head, colon, tag = name.rpartition(":")
     if colon and "/" not in tag:

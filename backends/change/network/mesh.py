@@ -22,7 +22,10 @@ def ingress_of(snapshot: Snapshot) -> Network | None:
 
 
 def publishers(snapshot: Snapshot) -> tuple[Service, ...]:
-    """Returns the services with ingress ports, which prevent the engine from removing the ingress network."""
+    """Returns the services that publish a port in ingress mode.
+
+    Docker refuses to remove the ingress network while any such service exists.
+    """
     services = (s for s in snapshot.services.values() if any(port.mode == "ingress" for port in s.ports))
     return tuple(sorted(services, key=lambda service: service.name))
 
@@ -77,7 +80,7 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
 
 
 def _targets(service: Service) -> list[str]:
-    """Returns the ``--publish-rm`` values, such as ``80/tcp``, that unpublish a service's ingress ports."""
+    """Returns a ``--publish-rm`` value, such as ``80/tcp``, for each port that a service publishes in ingress mode."""
     return list(dict.fromkeys(f"{port.target}/{port.protocol}" for port in service.ports if port.mode == "ingress"))
 
 

@@ -22,8 +22,10 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns the predicted ``effects`` of a docker command, plus a warning for each named volume or bind mount whose
-    data a task of ``service`` may lack because it starts on another node.
+    """Adds warnings about missing data to the predicted effects of a docker command, and returns the new list.
+
+    The data of a named volume or bind mount is on one node. The warnings say that a task of ``service`` may start on a
+    different node, without that data.
     """
     if not service.mounts:
         return effects
@@ -43,10 +45,9 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns a warning for each local named volume of ``service`` whose data is on one node while a task may start on
-    another.
+    """Returns warnings that a task of ``service`` may start on a node that lacks the data of a local named volume.
 
-    Volumes whose names are in ``in_use`` are not checked.
+    ``in_use`` holds the names of volumes to skip.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Mounts of a network share are included: if a local volume of that name exists, Docker ignores the mount's options.
@@ -80,10 +81,11 @@ async def _missed_data(
 
 
 async def _task_nodes(name: str, snapshot: Snapshot, inspector: Inspector) -> tuple[set[str], set[str]]:
-    """Returns two sets of node IDs: the nodes where running tasks mount the volume ``name``, and the nodes where
-    earlier tasks mounted it.
+    """Finds the nodes on which tasks have mounted the volume called ``name``.
 
-    Both come from the manager's task list, so they also cover nodes that dnet-tui cannot connect to.
+    Returns two sets of node IDs. The first is for running tasks, and the second is for earlier tasks.
+
+    The data comes from the manager's task list, so it also covers nodes that dnet-tui cannot connect to.
     """
     running, past = set[str](), set[str]()
     for service in snapshot.services.values():

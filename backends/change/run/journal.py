@@ -130,18 +130,16 @@ class JournalEntry:
 
     @property
     def is_command(self) -> bool:
-        """Whether ``line`` is a docker command that can be run again.
+        """Whether this log entry holds a docker command, which the user can run again.
 
-        False if the entry logs a shell command that ran on a node, or an action of the relay service (dnet-tui's
-        temporary swarm service for reaching nodes without SSH).
+        Other entries record a shell command on a node, or an action of the relay service. The relay service is
+        dnet-tui's way of reaching nodes without SSH.
         """
         return not self.is_relay and not self.line.startswith(NODE_COMMAND)
 
     @property
     def is_relay(self) -> bool:
-        """Whether this log entry is about the relay service, dnet-tui's temporary swarm service for reaching nodes
-        without SSH.
-        """
+        """Whether this log entry is about the relay service, dnet-tui's way of reaching nodes without SSH."""
         return self.line.startswith((RELAY, _OLD_RELAY))
 
     @property
@@ -194,10 +192,10 @@ class Journal:
     """
 
     def __init__(self, path: Path | None, on_unwritable: UnwritableHandler | None = None) -> None:
-        """Creates a journal, the log of changes made with dnet-tui, that is stored at ``path``.
+        """Creates a log of the changes made with dnet-tui. The log is stored at ``path``.
 
-        If a change cannot be written to the journal, ``on_unwritable`` decides whether to send it to the engine anyway.
-        By default it is not sent.
+        ``on_unwritable`` is called if a change cannot be logged. It returns whether to send the change to the engine
+        anyway. Without this callback, the change is not sent.
         """
         self.path, self._on_unwritable = path, on_unwritable
         self._entries: list[JournalEntry] = []
@@ -214,7 +212,7 @@ class Journal:
         self._write(json.dumps({"format": FORMAT, **fields}, ensure_ascii=True, separators=(",", ":")).encode() + b"\n")
 
     def require_writable(self) -> None:
-        """Raises ``JournalWriteError`` if the file cannot be opened for writing, or its disk is full."""
+        """Raises ``JournalWriteError`` if the log file cannot be opened for writing, or if the disk is full."""
         self._write(b"")
         if self.path is None:
             return
@@ -249,11 +247,13 @@ class Journal:
                 raise
 
     async def without_prompts(self) -> Journal:
-        """Returns a ``Journal`` for the same log file that never prompts the user.
+        """Returns a ``Journal`` that never prompts the user. It writes to the same log file as this one.
 
-        Normally, ``record_start`` asks whether to send a change anyway if the log cannot be written. A change that is
-        sent from an uncancellable asyncio task must not wait for that prompt. So this method checks the file now, asks
-        now if necessary, and remembers the reply. Raises ``OSError`` if the user declines.
+        Normally, if the log cannot be written, ``record_start`` asks whether to send the change anyway. An
+        uncancellable asyncio task must not wait for that prompt. So this method checks the file in advance, and prompts
+        at once if the file is unwritable. The new ``Journal`` reuses the reply.
+
+        Raises ``OSError`` if the user declines.
         """
 
         async def decided(_: OSError) -> bool:
@@ -282,7 +282,7 @@ class Journal:
                 self.path.rename(self.path.with_name(f"{self.path.stem}-{newest + 1}{self.path.suffix}"))
 
     def _rotated_files(self) -> list[tuple[int, Path]]:
-        """Returns (number, path) for each rotated file of the log of changes, newest first."""
+        """Returns the rotated log files, newest first. Each is a pair such as (2, path of ``journal-2.jsonl``)."""
         assert self.path is not None
         paths = self.path.parent.glob(f"{self.path.stem}-*{self.path.suffix}")
         numbers = ((path.stem.removeprefix(f"{self.path.stem}-"), path) for path in paths)
@@ -345,7 +345,7 @@ def _write_lock(lock: Path) -> Iterator[bool]:
 
 
 def _add(path: Path, data: bytes) -> None:
-    """Appends one line; a partial write is rolled back."""
+    """Appends one line to the log file at ``path``. If the write fails midway, the partial line is removed."""
     descriptor = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
         # If the file already existed, it may be readable by other users.
@@ -367,7 +367,7 @@ def _add(path: Path, data: bytes) -> None:
 
 
 def _last_lines(path: Path, limit: int) -> list[bytes]:
-    """Returns the complete lines in the last ``limit`` bytes of a file; none if it cannot be read."""
+    """Returns the complete lines in the last ``limit`` bytes of a file. An unreadable file gives an empty list."""
     try:
         with path.open("rb") as file:
             size = file.seek(0, os.SEEK_END)

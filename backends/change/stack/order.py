@@ -26,12 +26,16 @@ def inverted(depends_on: DependsOn) -> DependsOn:
 
 
 def in_dependency_order(steps: Sequence[ApiCall], depends_on: DependsOn, awaited: Collection[str]) -> list[ApiCall]:
-    """Sorts API requests so that each service is created or updated after the services that it depends on. All other
-    requests come first.
+    """Sorts a stack's API requests so that each service is created or updated after its dependencies.
 
-    Also sets each service request's ``waits_for`` to the dependencies that must be ready before it is sent: those whose
-    ``depends_on`` condition is in ``awaited``. If a dependency has no request of its own, the services that it would
-    have waited for are included too.
+    Requests that do not create or update a service come first.
+
+    Also sets ``waits_for`` on each service's request. That field lists the services that must be ready before the
+    request is sent. ``awaited`` holds the ``depends_on`` conditions that cause such a wait, such as
+    ``service_healthy``.
+
+    Waits pass through services that have no request. Suppose that ``web`` depends on ``api``, and ``api`` must wait for
+    ``db``. If ``api`` has no request, then ``web`` waits for ``db``.
     """
     is_service = [step.method == "POST" and step.parsed.collection == "services" for step in steps]
     writes = {str(nested(step.body, "Name")): step for step, chosen in zip(steps, is_service, strict=True) if chosen}

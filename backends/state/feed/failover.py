@@ -64,8 +64,9 @@ def switched(snapshot: Snapshot, info: EngineInfo, link: Link) -> Snapshot:
 
 
 class Failover:
-    """While the manager that dnet-tui is using is failing, tries all other managers and switches to the first one that
-    works.
+    """Switches dnet-tui to another swarm manager when the current manager fails.
+
+    All other managers are tried at once, and the first one that works is chosen.
     """
 
     def __init__(
@@ -147,10 +148,10 @@ class Failover:
 
 
 async def _verified(engine: Engine, node: Node, swarm_id: str, *, connect: bool) -> EngineInfo | None:
-    """Checks that ``engine`` is a usable replacement manager. Returns its ``docker info`` if so, and ``None``
-    otherwise.
+    """Returns the ``docker info`` of ``engine`` if it can replace a failed manager, and ``None`` otherwise.
 
-    The engine must be the expected ``node``, belong to the swarm ``swarm_id``, and have quorum.
+    The engine must have the same node ID as ``node``. It must also belong to the swarm with the ID ``swarm_id``, and
+    have quorum. Pass ``connect=True`` if the engine's client is not connected yet.
     """
     try:
         async with asyncio.timeout(ATTEMPT_TIMEOUT):

@@ -42,7 +42,7 @@ class TaskPolls:
         return len(self._dirty) > MANY_SERVICES
 
     def mark_dirty(self, services: Iterable[str], now: float) -> None:
-        """Marks services as changed, so that their tasks are polled soon and then frequently for a while."""
+        """Marks services as changed. Their tasks are polled soon, and then frequently for ``ROLLOUT`` seconds."""
         for id in services:
             if len(self._hot) < MAX_HOT or id in self._hot:
                 self._hot[id] = now + ROLLOUT
@@ -51,16 +51,22 @@ class TaskPolls:
             self._newest[id] = now
 
     def pace(self, services: int, rate: PollRate = TASKS_VISIBLE) -> float:
-        """Returns the seconds to wait between task polls. The more ``services`` a poll covers, the longer the wait."""
+        """Returns the seconds to wait between two polls of Docker's task list.
+
+        ``services`` is the number of services that a poll covers. A higher number gives a longer wait.
+        """
         size = (self._size or 5.0 * TYPICAL_SIZE[Kind.TASK]) * min(services, MAX_SERVICES)
         return rate.interval(int(size))
 
     def due(
         self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
     ) -> tuple[float | None, tuple[str, ...]]:
-        """Returns when to poll Docker for tasks next, and for which services; ``(None, ())`` if no poll is needed.
+        """Returns the time of the next poll of Docker's task list, and the IDs of the services to poll.
 
-        ``seen`` holds the IDs of the services on screen.
+        Returns ``(None, ())`` if no poll is needed.
+
+        ``seen`` holds the IDs of the services on screen. Pass ``flooded=True`` while Docker events arrive faster than
+        the changed services can be fetched. Fewer services are then polled at a time.
         """
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services

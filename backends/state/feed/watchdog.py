@@ -40,7 +40,7 @@ class _Received(NamedTuple):
 
 
 class EngineWatchdog:
-    """Pings an idle or stalled engine to detect that it hangs."""
+    """Detects a hung Docker engine. Pings the engine whenever it has been silent or a request takes too long."""
 
     def __init__(
         self,
@@ -51,7 +51,10 @@ class EngineWatchdog:
         on_change: Callable[[], None],
         min_idle: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """``min_idle()`` returns the minimum number of seconds to wait before pinging an idle engine."""
+        """Creates a watchdog that pings ``engine`` after ``IDLE_BEFORE_PING`` seconds without data.
+
+        The ``min_idle`` callback can lengthen that delay by returning a higher number of seconds.
+        """
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
         self._on_change = on_change
@@ -86,9 +89,9 @@ class EngineWatchdog:
         return True
 
     async def watch(self) -> None:
-        """Pings the engine when it is idle, since a hung engine does not close its streams.
+        """Pings the engine whenever it has been silent for a while. Raises ``TimedOut`` if two pings in a row fail.
 
-        Raises ``TimedOut`` if it does not respond.
+        A hung engine keeps its connections open, so without a ping it would look like an idle engine.
         """
         while True:
             min_idle = self._min_idle()

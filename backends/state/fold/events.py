@@ -16,9 +16,10 @@ from backends.state.fold.relays import as_logged, is_relay_noise, put_relay
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:
-    """Applies Docker events to ``draft``, the next snapshot. Duplicate or outdated events are harmless.
+    """Applies Docker events to ``draft``, the cluster state being built. Duplicate or outdated events are harmless.
 
-    Set ``replay`` for past events received on connecting. They trigger no refetch, since a full fetch follows.
+    Pass ``replay=True`` for the past events that an engine sends when dnet-tui connects to it. Those events do not mark
+    objects for refetching, because all objects are about to be fetched anyway.
     """
     before = set(draft.dirty) if replay else None
     draft.replaying = replay
@@ -61,7 +62,7 @@ def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
 
 
 def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
-    """Returns whether ``event`` is older than what is already known about an object, such as a container."""
+    """Returns whether ``event`` is older than dnet-tui's data about the Docker object that ``key`` identifies."""
     base = draft.listed(key.kind, event.node_id)
     if base is not None and event.time <= base:
         return True
@@ -178,9 +179,9 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _left_node(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether a ``destroy`` event is for an overlay network that still exists in the swarm.
+    """Returns whether a network's ``destroy`` event only means that an overlay network was removed from one node.
 
-    A node also emits ``destroy`` when its last task on that network ends.
+    A node emits this event when its last task on the network ends. The network still exists in the swarm.
     """
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
@@ -262,7 +263,8 @@ def _service(draft: SnapshotDraft, event: Event) -> None:
 def _apply_replicas(draft: SnapshotDraft, event: Event) -> None:
     """Updates a service's replica count from a scaling event, without waiting for the service to be refetched.
 
-    Ignores the past events that the engine resends on connecting, because the service list fetched afterwards is newer.
+    Ignores the past events that an engine sends when dnet-tui connects to it. The service list is fetched right after
+    those events, and is more recent.
     """
     replicas = event.attributes.get("replicas.new", "")
     service = draft.services.get(event.id)

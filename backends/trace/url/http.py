@@ -1,4 +1,4 @@
-"""Evaluates an HTTP response and its certificate."""
+"""Checks an HTTP response and the server's TLS certificate for problems, and describes them."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ def redirect(url: TracedUrl, response: WebResponse) -> TracedUrl | None:
 
 
 def loops(url: TracedUrl, response: WebResponse) -> bool:
-    """Returns whether the URL redirects to itself forever.
+    """Returns whether ``response`` redirects to the same URL that was requested, which makes an endless loop.
 
-    A redirect that sets a cookie does not count, because the next request may then get a different response.
+    A redirect that sets a cookie does not count. The next request has the cookie, and may get a different response.
     """
     return redirect(url, response) == url and not response.sets_cookie
 

@@ -38,7 +38,10 @@ def _mentions(route: ProxyRoute) -> tuple[re.Pattern[str], re.Pattern[str]]:
 
 
 def last_errors(evidence: UrlEvidence) -> list[str]:
-    """Returns the last two errors in the proxy's log, skipping errors about routes other than the URL's."""
+    """Returns the last two errors in a reverse proxy's log that may concern the URL under test.
+
+    Errors about the proxy's other routes are skipped.
+    """
     own = _mentions(evidence.route) if evidence.route is not None else ()
     lines = (
         one for one in evidence.log if not own or not _ABOUT_A_ROUTE.search(one) or any(p.search(one) for p in own)
@@ -83,9 +86,10 @@ def provider_fault(evidence: UrlEvidence, proxy: ReverseProxy) -> NetworkFault |
 
 
 def logged_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault | None:
-    """Reports a problem if the proxy's log says that it rejected the labels that define ``route``.
+    """Reports a problem if a reverse proxy's log says that the proxy rejected the labels that define ``route``.
 
-    An error about a Traefik router may be ignored if the service has just changed, since the change may have fixed it.
+    If the route's service has just changed, the change may have fixed an error about its Traefik router. Such an error
+    is then reported only if it names something that the route still uses, such as a middleware.
     """
     owner = route.owner.name
     if route.proxy.kind != TRAEFIK:
@@ -121,9 +125,9 @@ def _caddy_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault | Non
 
 
 def stale_note(evidence: UrlEvidence) -> str:
-    """Returns a note that Traefik may not have picked up a recent change to the route's service yet.
+    """Returns a note if the service behind the tested URL changed so recently that Traefik may not know yet.
 
-    Returns an empty string if the change is older than Traefik's polling interval.
+    Returns an empty string if Traefik has had time to poll Docker since the change.
     """
     route, proxy = evidence.route, evidence.proxy
     service = evidence.snapshot.services.get(route.owner.key.id) if route is not None else None

@@ -40,7 +40,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def _rotate(values: Values) -> Values:
-    """Adds ``--rotate``, without which ``docker swarm ca`` only prints the certificate."""
+    """Adds ``--rotate`` to the form's values. Without that flag, ``docker swarm ca`` only prints the certificate."""
     return {**values, "rotate": ("true",)}
 
 

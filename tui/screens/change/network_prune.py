@@ -1,7 +1,8 @@
 """The ``:prune`` dialog, which removes the networks that no node uses.
 
-It lists those networks, and says why each other network is kept. Removal uses ``docker network rm``, not ``docker
-network prune``.
+The dialog lists the unused networks. For the remaining networks, it says why they are kept.
+
+The user chooses which networks to remove, so each is removed with its own ``docker network rm``.
 """
 
 from __future__ import annotations

@@ -75,11 +75,14 @@ class _ServicePrompt(Prompt):
 
     @property
     def service(self) -> Service | None:
-        """The service that this prompt is for; ``None`` if it no longer exists or several are selected."""
+        """The one service that this prompt changes.
+
+        ``None`` if that service no longer exists, or if the prompt changes several services.
+        """
         return self.services[0] if len(self.service_keys) == 1 and self.services else None
 
     def lines(self) -> Sequence[str]:
-        """Returns the Docker commands for the current input."""
+        """Returns the docker commands that apply the value that the user has typed into this prompt."""
         raise NotImplementedError
 
     def preview(self) -> LinePreview:
@@ -152,7 +155,7 @@ class ScalePrompt(_ServicePrompt):
 
     @property
     def _counts(self) -> frozenset[int]:
-        """The distinct replica counts that the services currently have."""
+        """The distinct current replica counts of the services that this prompt scales."""
         return frozenset(service.replicas or 0 for service in self.services) or frozenset({0})
 
     @property
@@ -277,9 +280,9 @@ class ImagePrompt(_ServicePrompt):
         return tags(self.services[0], self.edit.text, images, self._ui.ctx)
 
     def note(self) -> str:
-        """Returns the note at the right of the prompt's title, such as ``3 tasks restart, 1 at a time``.
+        """Describes the rolling update that the new image would cause, such as ``3 tasks restart, 1 at a time``.
 
-        It is empty until the user edits the image name.
+        The text appears beside the prompt's title. It is empty until the user edits the image name.
         """
         return rollout_estimate(self.service) if self.service is not None and self.edit.text != self._current else ""
 

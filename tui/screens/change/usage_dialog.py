@@ -19,7 +19,7 @@ _PLAN_OPTION = "--plan  Show the plan and its API requests, and send nothing"
 class UsageDialog(Dialog):
     """Dialog that lists a command's flags, like ``--help``.
 
-    Its "Edit command" button reopens the ``:`` command line with the text ``typed``.
+    Its "Edit command" button reopens the ``:`` prompt with the command that the user had typed.
     """
 
     docked = False

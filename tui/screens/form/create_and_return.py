@@ -41,9 +41,9 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Called whenever a form opens. Remembers the form if it is the expected "create network" form.
+        """Called whenever a form opens. Remembers the "create network" form that ``create_network`` asked for.
 
-        If the user opens a different form later, they are no longer taken back automatically.
+        If any other form opens after that, the automatic return to the user's original page is cancelled.
         """
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
@@ -61,7 +61,10 @@ class CreateAndReturn:
             asyncio.get_running_loop().call_soon(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Takes the user back to where they were before creating the network. Returns whether it did."""
+        """Called once the missing network has been created. Goes back to the page that needed the network.
+
+        Returns ``False`` and does nothing if that page is no longer the previous page.
+        """
         if self.ui.nav.parent() != self.origin:
             return False
         self.ui.create_and_return = None
@@ -75,7 +78,8 @@ def create_network(
 ) -> None:
     """Opens the form for creating an overlay network called ``name``, and returns to the current page afterwards.
 
-    Then calls ``created`` with the network's name, or ``cancelled`` if the user left the form.
+    If the user creates the network, ``created`` is called with its name. If the user goes back without creating it,
+    ``cancelled`` is called.
     """
     line = quoting.join(["docker", "network", "create", "--driver", "overlay", name])
     flow = CreateAndReturn(ui, form_location("network-create", line=line), created, cancelled)

@@ -247,7 +247,7 @@ class FormPage(OwnKeysPage):
             self.ui.hint(f"cannot save the draft: {self.stored.problem}")
 
     def on_unmount(self) -> None:
-        """Saves the draft on exit, including an exit caused by a closed terminal."""
+        """Saves the form's unsubmitted input as a draft when dnet-tui exits, even if the terminal was closed."""
         self.save_draft()
 
     @property

@@ -52,9 +52,10 @@ class AllPage(FactsPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the page and runs the command ``location.argument`` in all replicas of a service, or on all nodes.
+        """Shows the page and runs the command in ``location.argument``.
 
-        If the command and its target are the same as last time, shows the earlier results without running it again.
+        If ``location.scope`` names a service, the command runs in all replicas of that service. Otherwise it runs on
+        all nodes. If the command and the scope are the same as last time, the earlier results are shown instead.
         """
         super().open(location, ctx)
         if self._ran is None or (self._ran.scope, self._ran.argument) != (location.scope, location.argument):
@@ -107,9 +108,9 @@ class AllPage(FactsPage):
         return line((summary, "warn" if len(responses) < total and self._run_task is None else ""), variants)
 
     def title(self, ctx: RenderContext) -> Line:
-        """Returns the title of the page that runs a command in all replicas of a service, or on all nodes.
+        """Returns the page's title, a breadcrumb path such as ``Nodes › run on all``.
 
-        The title is the breadcrumb path to the service, or ``Nodes › run on all``.
+        If the page runs its command in a service's replicas, the path leads through that service.
         """
         if self.location.scope:
             return super().title(ctx)

@@ -109,8 +109,9 @@ class IncidentPage(ListPage):
             self.ui.replay_at(row.observation.at, next(iter(self._row.incident.lanes), None))
 
     def _report(self, ctx: RenderContext) -> str:
-        """Returns the incident's description and the evidence rows that pass the filter as plain text, for copying or
-        saving.
+        """Returns this page as plain text, for copying or saving.
+
+        The text has the incident's description, followed by the evidence rows that match the current filter.
         """
         observations = (row.observation for row in self.table.rows_shown)
         evidence = [
