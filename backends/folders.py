@@ -16,10 +16,10 @@ _APP_NAME = "dnet-tui"
 
 
 def home(environ: Mapping[str, str] | None = None) -> str:
-    """Returns the user's home directory.
+    """Returns the user's home directory, normally ``$HOME``.
 
-    Uses ``HOME`` if it is an absolute path. Otherwise, as in a systemd unit, falls back to the password database, then
-    to ``/``.
+    ``HOME`` may be unset, for example in a systemd unit. If it is unset or relative, the directory comes from the
+    password database. The last resort is ``/``.
     """
     configured = (os.environ if environ is None else environ).get("HOME", "")
     if os.path.isabs(configured):
@@ -90,8 +90,9 @@ def _folder(variable: str, default: str, environ: Mapping[str, str] | None) -> s
 
 
 def write_private(path: str | os.PathLike[str], text: str) -> None:
-    """Writes a file atomically. The file, and its parent directory if missing, are created with owner-only permissions.
-    Raises ``OSError``.
+    """Atomically writes a file that only its owner can access. Raises ``OSError``.
+
+    A missing parent directory is created, also with owner-only permissions.
     """
     path = os.fspath(path)
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)

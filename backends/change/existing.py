@@ -45,7 +45,10 @@ def network_differences(existing: Spec, wanted: Spec) -> list[str]:
 
 
 def volume_differences(existing: Spec, wanted: Spec) -> list[str]:
-    """Returns the differences between an inspected volume and a mount's ``VolumeOptions``."""
+    """Describes how an existing volume differs from the settings that a mount specifies for it.
+
+    ``existing`` is the output of ``docker volume inspect``. ``wanted`` is the mount's ``VolumeOptions``.
+    """
     labels = {key: value for key, value in as_object(wanted.get("Labels")).items() if key != STACK_LABEL}
     differences: list[str] = []
     # A mount that names no driver accepts any volume of that name. For a volume that a stack declares, no driver means
@@ -66,10 +69,9 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Yields a phrase, such as ``no label env``, for each label or option that differs between ``existing`` and
-    ``wanted``.
+    """Compares two dicts of labels or options. Yields a phrase for each difference, such as ``no label env``.
 
-    A key that is only in ``existing`` is reported only if it is in ``removable``.
+    ``noun`` is ``label`` or ``option``. Extra keys in ``existing`` are ignored, except those listed in ``removable``.
     """
     for key in sorted(wanted.keys() | removable):
         if key not in existing:

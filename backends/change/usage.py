@@ -15,8 +15,9 @@ _COMMON = "1.41"
 
 
 def help_target(words: Sequence[str]) -> AnyVerb | None:
-    """Returns the docker subcommand whose help is requested with ``--help``, or ``None`` if the arguments do not
-    request help.
+    """Returns the docker subcommand in a command line such as ``docker service ls --help``.
+
+    Returns ``None`` if the command line does not ask for help.
     """
     command = typed_command(words_from_argv(words))
     if command is None:

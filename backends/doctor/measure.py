@@ -52,7 +52,7 @@ class Measurements:
 async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
     """Tests Swarm's ports, overlay networks and DNS on the nodes. Never raises ``BackendError``.
 
-    ``pairs`` lists the pairs of node IDs between which to measure the MTU too.
+    The path MTU is measured only between the pairs of node IDs listed in ``pairs``.
     """
     (port_checks, skipped), pings, names = await asyncio.gather(
         _ports(inside, view, retry=bool(pairs)), _overlays(inside, view, pairs), _names(inside, view)
@@ -64,9 +64,11 @@ async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozense
 def confirmed(own: Measurements, other: Measurements) -> Measurements:
     """Combines two rounds of the same connectivity tests, so that only repeated failures are reported.
 
-    A test passes if it passed in either round, and fails if it failed in both. Any other test, such as one that failed
-    once and did not finish the other time, goes into ``untested``. All results between its two nodes are then dropped.
-    The DNS results are taken from ``own``.
+    A test passes if it passed in either round. It fails if it failed in both rounds. Any other test is inconclusive,
+    and is listed in ``untested``.
+
+    If a test between two nodes is inconclusive, all results for that pair of nodes are dropped, because partial results
+    would mislead. DNS results are not combined: they are copied from the argument ``own``.
     """
     ports = {check: result for check, result in own.port_checks.items() if check in other.port_checks}
     pings = {path: results for path, results in own.pings.items() if path in other.pings}
@@ -87,7 +89,11 @@ def confirmed(own: Measurements, other: Measurements) -> Measurements:
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
-    """Tests whether the nodes can reach each other on the ports that Swarm needs. See ``run_checks``."""
+    """Tests whether the nodes can reach each other on the ports that Swarm needs.
+
+    Maps each (source node, target node, port) to a result such as ``ok``, ``lost`` or ``refused``. If ``retry`` is set,
+    each packet is sent three times.
+    """
     return (await _ports(cluster.inside, view, retry=retry))[0]
 
 
@@ -146,9 +152,9 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
 async def _overlays(
     inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
-    """Pings between nodes over each overlay network. Returns results by (source node, target node, network).
+    """Sends pings between nodes over overlay networks. Returns the results by (source node, target node, network).
 
-    Also measures the path MTU between the nodes in ``pairs``.
+    ``pairs`` lists pairs of node IDs. These nodes exchange pings of additional sizes, to measure the path MTU.
     """
 
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:

@@ -80,7 +80,10 @@ class Chunked:
 
 
 class ResponseParser:
-    """Parser of one HTTP/1.1 response to a request with the given method. Raises ``ValueError`` if it is not HTTP."""
+    """Incremental parser of one HTTP/1.1 response. Raises ``ValueError`` if the received data is not HTTP.
+
+    ``method`` is the HTTP method of the request.
+    """
 
     def __init__(self, method: str = "GET") -> None:
         self.status = 0
@@ -114,7 +117,7 @@ class ResponseParser:
 
     @property
     def ends(self) -> list[int]:
-        """Offsets at which HTTP chunks end in the bytes last returned by ``feed``."""
+        """The positions of the HTTP chunk boundaries within the last result of ``feed``, as byte offsets."""
         return self._chunks.ends if self._chunks is not None else []
 
     def feed_head(self, data: bytes) -> bytes:
@@ -178,9 +181,9 @@ class LineSplitter:
         self._rest = bytearray()
 
     def feed(self, data: bytes) -> bytes:
-        """Returns all complete lines so far with their newlines, or ``b""``, and buffers the rest.
+        """Adds ``data`` to the buffer, then removes and returns the complete lines, including their newlines.
 
-        Raises ``BadResponse`` for an overlong line.
+        Returns ``b""`` if no line is complete yet. Raises ``BadResponse`` if a line is too long.
         """
         head, newline, rest = data.rpartition(b"\n")
         if not newline:
@@ -194,9 +197,10 @@ class LineSplitter:
 
 
 class Frames:
-    """Splits the output of a container without a TTY into stdout and stderr.
+    """Splits the output of a container without a TTY into stdout and stderr. See "Stream format" in the Engine API.
 
-    See "Stream format" in the Engine API. Pass ``cut_mark`` to truncate oversized frames and end them with that marker.
+    By default, a frame larger than ``FRAME_LIMIT`` is returned in several pieces. If ``cut_mark`` is given, such a
+    frame is truncated instead, and ``cut_mark`` is appended to it.
     """
 
     def __init__(self, cut_mark: bytes | None = None) -> None:
@@ -208,7 +212,7 @@ class Frames:
     def feed(self, data: bytes) -> list[tuple[str, bytes]]:
         """Parses the next bytes of a container's output. Returns a (stream name, payload) pair per complete frame.
 
-        A frame larger than ``FRAME_LIMIT`` is split or truncated. Raises ``BadResponse`` for a malformed header.
+        Raises ``BadResponse`` for a malformed frame header.
         """
         if self._rest:
             data = self._rest + data
@@ -242,9 +246,9 @@ class Frames:
 
 
 def is_multiplexed(first: bytes) -> bool:
-    """Returns whether a log stream has Docker's stdout/stderr frame headers, given its first bytes (not empty).
+    """Returns whether a log stream has Docker's stdout/stderr frame headers. The log of a TTY container has none.
 
-    A frame header starts with a byte from 0 to 3. A log without frames starts with a digit, because dnet-tui always
-    requests timestamps. So there is no need to ask the engine whether the container has a TTY.
+    ``first`` is the start of the stream, at least one byte. A frame header starts with a byte from 0 to 3. A log
+    without frames starts with a digit, because dnet-tui always requests timestamps.
     """
     return first[0] <= 3

@@ -11,7 +11,7 @@ from backends.redaction import redacted_text
 class FaultCause(StrEnum):
     """Causes of network problems. The values appear in machine-readable output.
 
-    Order matters: ``dnet-tui doctor`` lists later members first.
+    ``dnet-tui doctor`` sorts the problems that it finds by their cause, in the reverse order of this enum.
     """
 
     # reverse proxies
@@ -142,9 +142,9 @@ def see(command: str, node: str = "") -> str:
 def node_fault(
     cause: FaultCause, node: str, message: str, fix: str, *evidence: str, network: str = "", address: str = ""
 ) -> NetworkFault:
-    """Builds the report of a network problem on ``node``, whose ``fix`` command must run on that same node.
+    """Builds the report of a network problem on one node.
 
-    If only one network is affected, ``network`` is its ID.
+    ``fix`` is a shell command to run on that node. If only one network is affected, ``network`` is its ID.
     """
     networks = frozenset(filter(None, (network,)))
     return NetworkFault(cause, message, FaultLocation(node), fix, node, evidence, networks, address)

@@ -16,7 +16,11 @@ PeerPort = tuple[str, str]
 
 
 def _interface(node: responses.NodeNetState, own: str, peer: str) -> str:
-    """Returns the interface that is on the subnet of ``peer``, or else the one with the address ``own``."""
+    """Returns the name of the interface through which a node probably talks to the IP address ``peer``.
+
+    Prefers an interface on the same subnet as that address. Falls back to the interface with the node's address,
+    ``own``.
+    """
     near = [one for one in node.interfaces if any(within(peer, text) for text in one.addresses)]
     return next((one.name for one in (*near, *(one for one in node.interfaces if one.has_address(own)))), "")
 
@@ -48,7 +52,9 @@ def decide_peers(
     outgoing: Iterable[PeerPort] = (),
     size: int = 60,
 ) -> Decision:
-    """Returns whether a node's firewall blocks the given Swarm traffic, with a fix limited to the given nodes.
+    """Evaluates a node's firewall rules against its Swarm traffic with other nodes.
+
+    If the traffic is blocked, the result includes a command that allows it for those nodes only.
 
     ``own`` is the node's address. ``incoming`` and ``outgoing`` hold (other node's address, port name) pairs.
     """
@@ -58,9 +64,12 @@ def decide_peers(
 def decide_port(
     node: responses.NodeNetState, own: str, port: str, tested: Iterable[str], others: Iterable[str]
 ) -> Decision:
-    """Returns whether a node's firewall blocks a Swarm port, such as ``7946 tcp``, to or from the ``tested`` addresses.
+    """Evaluates a node's firewall rules for one Swarm port, such as ``7946 tcp``, in both directions.
 
-    The suggested fix also allows any addresses in ``others`` that the same rules block.
+    ``own`` is the node's address. ``tested`` holds the addresses of the peers to evaluate.
+
+    If the port is blocked, the result includes a command that opens it. ``others`` holds the addresses of further
+    peers. The command opens the port for them too, if the same rules block them.
     """
     first, rest = ([(peer, port) for peer in peers] for peers in (tested, others))
     return decide_all(node.firewall, list(packets(node, own, first, first)), None, packets(node, own, rest, rest))

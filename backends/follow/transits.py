@@ -49,7 +49,7 @@ class Transit:
 
     @property
     def is_local(self) -> bool:
-        """True if the packet arrived in this network namespace and is addressed to it, rather than being forwarded."""
+        """True if this network namespace received the packet for local delivery, not for forwarding."""
         return self.arrival is not None and self.routing is not None and self.routing.route.local
 
     @property
@@ -80,8 +80,9 @@ class Leg:
 
     @property
     def tail(self) -> tuple[PathStep, ...]:
-        """The captures of the packet since it left the last namespace that sent or routed it; empty if it did not
-        leave.
+        """The final steps of the packet's path, starting where it left the last namespace that sent or routed it.
+
+        Empty if the packet was not seen leaving that namespace.
         """
         departure = self.transits[-1].departure
         return self.steps[self.steps.index(departure) :] if departure is not None else ()
@@ -100,9 +101,10 @@ def request_leg(journey: Journey) -> Leg:
 def reply_leg(journey: Journey, request: Leg) -> Leg | None:
     """Returns the path of the reply to a test packet, from the server back to the client.
 
-    If the request reached the server but no reply was captured, the path holds only the packet that the server would
-    have sent, so that its routes and firewall can still be checked. Returns ``None`` if neither the request arrived nor
-    a reply was captured.
+    The server may have received the request although no reply was captured. The path then holds just the expected
+    reply, so that the server's routes and firewall can be checked against it.
+
+    Returns ``None`` if the request did not arrive and no reply was captured.
     """
     last = request.transits[-1]
     if last.arrival is not None and last.departure is None and last.destination in journey.addresses(last.namespace):
@@ -213,7 +215,10 @@ def _packet(journey: Journey, seen: PacketSighting, traversal: Traversal) -> Fir
 
 
 def bridged(journey: Journey, port: PathStep, out_port: PathLink | None) -> FirewallPacket:
-    """Returns the packet as a bridge's firewall rules see it, after it has entered through ``port``."""
+    """Describes a captured packet as the firewall sees it while the packet crosses a Linux bridge.
+
+    ``port`` is the capture at the bridge port where the packet entered. ``out_port`` is the outgoing port, if known.
+    """
     bridge, six = journey.bridge(port.link), ":" in port.seen.destination
     name = bridge.details.name if bridge is not None else ""
     calls = journey.captures[port.namespace].settings.get(f"bridge/bridge-nf-call-ip{'6' if six else ''}tables", 0)

@@ -39,7 +39,7 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """Result of one check, such as clock skew or an open port, of a machine that is about to join the swarm."""
+    """The result of one check that runs before a machine joins the swarm, such as the check for clock skew."""
 
     id: str
     """``ssh``, ``engine``, ``swarm``, ``name``, ``clock``, ``modules``, ``managers``, or a port: ``7946/udp``."""
@@ -80,8 +80,8 @@ def evaluate(
 ) -> tuple[Check, ...]:
     """Evaluates whether a machine can join the swarm, from the test results in ``preflight``.
 
-    Returns one ``Check`` each for SSH, the engine, the clock, the swarm ports and so on. ``role`` is ``worker`` or
-    ``manager``. ``other_managers`` is the number of other machines that will join as managers.
+    Returns a ``Check`` for each requirement, such as SSH access or an open port. ``role`` is ``worker`` or ``manager``.
+    ``other_managers`` is the number of other machines that will join as managers.
     """
     checks = [_ssh(preflight)]
     blocked = CheckState.NONE if preflight.problem is not None else CheckState.WAIT
@@ -189,7 +189,7 @@ def _name(info: EngineInfo, snapshot: Snapshot) -> Check:
 
 
 def _suggest_name(name: str, snapshot: Snapshot) -> str:
-    """Returns a similar host name that is not in use."""
+    """Returns a numbered variant of the host name ``name`` that no swarm node has, such as ``worker3``."""
     stem = name.rstrip("0123456789") or f"{name}-"
     taken = {node.hostname for node in snapshot.nodes.values()}
     return next(text for text in (f"{stem}{number}" for number in range(1, 10_000)) if text not in taken)
@@ -267,7 +267,10 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
 
 
 def _untested(probes: Sequence[Probe]) -> str:
-    """Returns the rest of a "Not tested" message, such as ``with node worker-4: its host key has changed``."""
+    """Lists the nodes with which a port could not be tested, and the reasons.
+
+    The text follows the words "Not tested". An example is ``with node worker-4: its host key has changed``.
+    """
     by_reason: dict[str, dict[str, None]] = {}
     for probe in probes:
         by_reason.setdefault(probe.note, {})[probe.node] = None

@@ -92,8 +92,8 @@ class JoinOperation:
     async def run(self, role: str) -> JoinProgress:
         """Joins the machine to the swarm as a ``worker`` or ``manager``. Failures are reported in the result.
 
-        Raises ``ReadOnly`` if dnet-tui is in read-only mode, and ``OSError`` if its log of changes cannot be written.
-        In both cases the join request was not sent.
+        Raises ``ReadOnly`` in read-only mode. Raises ``OSError`` if dnet-tui cannot write to its journal, the file in
+        which it logs every change. In both cases, the join request has not been sent.
         """
         self.progress = JoinProgress(role, started_at=self.clock.time())
         self._update(done="connect")
@@ -123,7 +123,10 @@ class JoinOperation:
         return self.progress
 
     def _enter(self, phase: JoinPhase, message: str, hint: str = "", engine_error: str = "", done: str = "") -> None:
-        """Sets the join's phase, and replaces the message, hint and error of the previous phase."""
+        """Moves the join to a new phase. Replaces the previous phase's message, hint and error.
+
+        ``done`` is the name of a step to mark as completed, if any.
+        """
         self._update(done=done, phase=phase, message=message, hint=hint, engine_error=engine_error)
 
     async def follow(self) -> None:
@@ -145,7 +148,7 @@ class JoinOperation:
         self._enter(JoinPhase.JOINED, f"{node.name} is ready as a {node.role}, in {took:.1f} s.")
 
     async def poll(self) -> bool:
-        """Polls the engine's swarm state; returns whether the machine has joined."""
+        """Asks the joining machine's engine for its swarm state, and returns whether the machine has joined."""
         try:
             member = (await self.target.engine.info()).swarm
         except BackendError as error:

@@ -47,14 +47,16 @@ class JoinCandidate:
 
     @property
     def status(self) -> str:
-        """The machine's status in the queue of machines to join to the swarm.
+        """How far this machine has got in joining the swarm.
 
-        Before the join starts, it is ``checking``, ``ready``, ``failed checks`` (the user may still choose to join it)
-        or ``refused`` (the machine cannot join).
-
-        Once the join has started, it is ``joining``, then ``joined``, ``failed`` or ``ended`` (cancelled). If the join
-        request times out, it is ``pending`` while the machine's engine keeps trying, and ``gave up`` once it stops
-        trying.
+        - ``checking``: the pre-join checks are running.
+        - ``ready``: the checks passed.
+        - ``failed checks``: a check failed, but the user may still add the machine.
+        - ``refused``: a check found that the machine cannot join.
+        - ``joining``, ``joined``, ``failed``: the join is running, has succeeded or has failed.
+        - ``pending``: the join request timed out, but the machine's engine is still trying.
+        - ``gave up``: the machine's engine has stopped trying.
+        - ``ended``: the join was cancelled.
         """
         if self.progress is not None:
             statuses = {JoinPhase.RUNNING: "joining", JoinPhase.REFUSED: "failed"}
@@ -87,16 +89,16 @@ class JoinQueue:
 
     @property
     def rows(self) -> tuple[JoinCandidate, ...]:
-        """The machines queued to join, in the order they were added.
+        """The machines that are queued to join the swarm, in the order in which they were added.
 
-        Their pre-join checks are re-evaluated against the current state of the swarm.
+        Each access re-evaluates the machines' pre-join checks against the current state of the swarm.
         """
         managers = sum(row.role == "manager" and row.status != "joined" for row in self._rows.values())
         return tuple(self._with_checks(row, managers) for row in self._rows.values())
 
     @property
     def pending(self) -> tuple[JoinCandidate, ...]:
-        """The machines that are still trying to join the swarm in the background."""
+        """The machines whose engine is still trying to join the swarm after the join request timed out."""
         return tuple(row for row in self.rows if row.status == "pending")
 
     def row(self, id: int) -> JoinCandidate | None:
@@ -112,10 +114,10 @@ class JoinQueue:
         return tuple(self._targets[row.id].login for row in self._rows.values() if row.checking)
 
     def add(self, text: str, role: str = "worker") -> int:
-        """Queues a machine to join the swarm, starts its pre-join checks and returns its ID in the queue.
+        """Queues a machine to join the swarm, and starts its pre-join checks. Returns the machine's ID in the queue.
 
-        ``text`` is an SSH destination such as ``user@host``; raises ``Unreachable`` if it is invalid. A machine that is
-        already queued is only checked again.
+        ``text`` is an SSH destination such as ``user@host``. An invalid destination raises ``Unreachable``. If the
+        machine is already queued, its checks are restarted.
         """
         text = text.strip()
         for row in self._rows.values():
@@ -151,10 +153,10 @@ class JoinQueue:
             await target.close()
 
     def check(self, id: int, *, again: bool = True) -> None:
-        """Starts checking in the background whether the queued machine ``id`` can join the swarm.
+        """Starts checking in the background whether a queued machine can join the swarm.
 
-        With ``again=True``, an SSH login that was refused earlier is retried. Use that only when the user asks for a
-        retry.
+        An SSH login that was refused earlier is retried, unless ``again`` is false. Pass ``again=False`` if the user
+        did not ask for a retry.
         """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "pending", "gave up"):
@@ -165,8 +167,10 @@ class JoinQueue:
     def join(self, id: int) -> None:
         """Starts joining a queued machine to the swarm.
 
-        Failed checks do not prevent this, so the caller must get the user's confirmation first. If the checks are still
-        running, this only toggles whether the machine joins automatically once they pass.
+        The join starts even if pre-join checks have failed, so the caller must get the user's confirmation first.
+
+        If the checks are still running, the join is scheduled for when they pass. A second call cancels the scheduled
+        join.
         """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "joined", "pending", "gave up"):

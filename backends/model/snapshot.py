@@ -70,9 +70,11 @@ class Caches(dict[Callable[[], Any], Any]):
 
     ``caches[make]`` calls ``make()`` on first use, and returns the same cache from then on.
 
-    All snapshots of the cluster share these caches, including the hypothetical snapshots built to preview a change. A
-    cache must therefore check that an entry was computed from the current inputs. It should not hold a reference to a
-    snapshot: that reference cycle would keep a closed cluster in memory until a full garbage collection.
+    All snapshots of the cluster share these caches, including the hypothetical snapshots built to preview a change. An
+    entry may thus come from a different snapshot, so a cache must check that the entry's inputs still match.
+
+    A cache should not hold a reference to a snapshot. The reference cycle would keep a closed cluster in memory until a
+    full garbage collection.
     """
 
     def __missing__(self, make: Callable[[], Any]) -> Any:
@@ -162,11 +164,14 @@ class Snapshot:
 
     @property
     def node_id(self) -> str:
-        """Swarm node ID of the primary engine, which ``engine`` describes; empty if that engine is not in a swarm."""
+        """The swarm node ID of the engine that dnet-tui is connected to; empty if that engine is not in a swarm."""
         return self.engine.swarm.node_id if self.engine else ""
 
     def node_name(self, node_id: str) -> str:
-        """Returns a node's host name, or its short ID if unknown. Without a swarm, returns the engine's host name."""
+        """Returns a node's host name. Falls back to the short node ID if the node is not in this snapshot.
+
+        Outside a swarm, returns the host name of the engine that dnet-tui is connected to.
+        """
         node = self.nodes.get(node_id)
         if node is not None:
             return node.name
@@ -174,12 +179,12 @@ class Snapshot:
 
     @property
     def is_manager(self) -> bool:
-        """True if the primary engine, which ``engine`` describes, is a manager of an active swarm."""
+        """True if the engine that dnet-tui is connected to is a manager of an active swarm."""
         return bool(self.engine and self.engine.swarm.control_available)
 
     @property
     def in_swarm(self) -> bool:
-        """True if the primary engine, which ``engine`` describes, is a member of a swarm."""
+        """True if the engine that dnet-tui is connected to is a member of a swarm."""
         return bool(self.engine and self.engine.swarm.state not in ("", "inactive"))
 
 

@@ -110,7 +110,8 @@ def _covering(family: int, addresses: "list[Any]") -> "Iterator[dict[str, Any]]"
 def _ipsec_policies(family: int) -> "Iterator[dict[str, Any]]":
     """Yields the IPsec (XFRM) policies that block or encrypt packets.
 
-    Policies that match on a firewall mark are skipped. This excludes Docker's own policies for encrypted networks.
+    Policies that match on a firewall mark are skipped. Docker's own policies for encrypted networks match on a mark, so
+    they are not included.
     """
     size = 4 if family == socket.AF_INET else 16
     with contextlib.suppress(OSError):

@@ -1,8 +1,10 @@
-"""Lets the doctor (the swarm-wide network check) examine nodes to which dnet-tui has no connection at all.
+"""Runs the swarm-wide network check (``dnet-tui doctor``) on nodes to which dnet-tui has no connection.
 
-This is the case if SSH fails, and the node cannot connect back to the manager for dnet-tui's relay service either. The
-diagnostic script then runs in a temporary swarm task, and responds through the task's log. Requests for one node that
-are made at about the same time share a task.
+dnet-tui normally reaches a node through SSH, or through a temporary swarm service (the relay service) that connects
+back to the manager. This module is the fallback when both fail.
+
+The diagnostic script runs in a temporary swarm task, and writes its responses to the task's log. Requests that are made
+for the same node at about the same time share one task.
 """
 
 from __future__ import annotations
@@ -27,8 +29,8 @@ _BATCH_DELAY = 0.05
 class _TaskStreams:
     """Emulates stdin and stdout for a diagnostic script that runs in a temporary swarm task.
 
-    A task cannot receive input once it runs. So ``write`` only buffers data, and the first ``read`` starts the task
-    with everything written so far.
+    A running task cannot receive input, so ``write`` only buffers data. The first ``read`` starts the task, and passes
+    it the buffered data.
     """
 
     def __init__(self, run: Callable[[bytes], AsyncGenerator[bytes, None]], name: str) -> None:
@@ -63,8 +65,8 @@ class _TaskStreams:
 class OneShotProbes:
     """Sends requests to dnet-tui's diagnostic script on each node, during one check of the swarm's networking.
 
-    Requests normally go through ``pool``. For a node that ``pool`` cannot connect to, the script runs in a temporary
-    swarm task instead.
+    Requests normally use the existing connections to the nodes, which ``pool`` manages. If there is no way to connect
+    to a node, the script runs there in a temporary swarm task.
     """
 
     def __init__(self, pool: NodeProbePool, name_of: Callable[[str], str]) -> None:
@@ -78,8 +80,8 @@ class OneShotProbes:
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
         """Returns, for each node, whether and how dnet-tui's diagnostic script can run there as root.
 
-        For a node that needs temporary swarm tasks, success is assumed without starting a task. Call ``outcome`` later
-        to learn whether the tasks worked.
+        On a node that dnet-tui cannot connect to, the script will run in temporary swarm tasks. Such a node is reported
+        as accessible without a test. Call ``outcome`` later to learn whether the tasks worked.
         """
         tasks = self._pool.one_shots
 
@@ -94,19 +96,25 @@ class OneShotProbes:
         return tuple(await asyncio.gather(*map(check, dict.fromkeys(node_ids))))
 
     def outcome(self, access: NodeAccess) -> NodeAccess:
-        """Returns ``access`` unchanged, or marked as failed if a temporary diagnostic task on its node has failed."""
+        """Updates an earlier result of ``check_access`` for one node.
+
+        If a temporary diagnostic task has failed on the node, the returned result reports the node as inaccessible.
+        """
         if (problem := self._problems.get(access.node_id)) is None:
             return access
         hint = "Allow 4789/udp and 7946 between the nodes, or use SSH."
-        problem = f"its relay task cannot connect to the manager, and {problem}"
+        problem = (
+            f"it cannot connect to dnet-tui's relay service on the manager, and a diagnostic task failed: {problem}"
+        )
         return replace(access, method=None, problem=problem, hint=hint)
 
     async def request(
         self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
     ) -> _Response | None:
-        """Sends the request ``do`` to the diagnostic script on a node. Returns the response, or ``None`` on failure.
+        """Sends a request to the diagnostic script on a node. Returns the response, or ``None`` on failure.
 
-        ``timeout`` is ignored if the script runs in a temporary swarm task, which has its own time limits.
+        The argument ``do`` names the operation, such as ``ping``. ``kind`` is the type of the response. ``timeout`` is
+        ignored if the script runs in a temporary swarm task, which has its own time limits.
         """
         tasks = self._pool.one_shots
         if tasks is None or node_id not in self._nodes:

@@ -67,11 +67,11 @@ class _Commit:
 class ClusterRecorder:
     """Records a live cluster's state, events, metrics and alarms to a file.
 
-    ``on_start`` is called with the file's path once the file is locked, and again if the engine joins or leaves a
-    swarm. The caller must then make the cluster fetch the data listed in ``RECORDED``.
+    ``on_start`` is called with the file's path whenever recording to a file begins. That happens at the start, and when
+    the engine joins or leaves a swarm. The callback must make the cluster fetch the data listed in ``RECORDED``.
 
-    ``on_notice`` is called with a message for the user when an unusable file is renamed, when writing fails, and when
-    writing resumes.
+    ``on_notice`` is called with messages for the user. They report that writing has failed or resumed, or that a
+    damaged recording was renamed.
     """
 
     def __init__(
@@ -97,7 +97,11 @@ class ClusterRecorder:
         self._problem = ""
 
     async def run(self) -> None:
-        """Records until cancelled. Raises ``RecordingError`` if the file is locked or cannot be used."""
+        """Records until cancelled.
+
+        Raises ``RecordingError`` if the recording file cannot be used, for example because another recorder has locked
+        it.
+        """
         loop = asyncio.get_running_loop()
         await wait_until(self._cluster, lambda: _is_identified(self._cluster.snapshot), None)
         with ThreadPoolExecutor(1, "recorder") as thread:
@@ -225,7 +229,7 @@ def _is_identified(snapshot: Snapshot) -> bool:
 def _is_listed(snapshot: Snapshot) -> bool:
     """Returns whether the initial lists of Docker objects have loaded from the manager and all connected nodes.
 
-    If recording began before that, a replay would show existing objects as newly created.
+    Recording waits for these lists. Otherwise a replay would show existing objects as newly created.
     """
     managed = SWARM_KINDS if snapshot.is_manager and not snapshot.manager_problem else frozenset()
     states = {node_id: link.state for node_id, link in snapshot.links.items()} | {snapshot.node_id: LinkState.LIVE}

@@ -1,11 +1,13 @@
-"""Builds the tiny executable that is the entrypoint of dnet-tui's relay tasks: ``entry ROOT PROGRAM [ARG…]``.
+"""Builds the tiny executable that is the entrypoint of relay tasks: ``entry ROOT PROGRAM [ARG…]``.
 
-It calls ``chroot(ROOT)`` and executes ``PROGRAM`` with an empty environment, or exits with ``EXEC_FAILED``.
+A relay task is a temporary swarm task that dnet-tui starts to reach a node without SSH.
 
-A relay task reuses an untrusted image that is already on the node, so no code from that image may run. The node's own
-``chroot`` command would be unsafe: the dynamic loader would first read the image's ``/etc/ld.so.preload``, and an image
-can defeat any mount over that path with a symlink and a ``VOLUME``. This executable is static and makes only three
-system calls.
+The executable calls ``chroot(ROOT)``, then runs ``PROGRAM`` with an empty environment. If that fails, it exits with
+``EXEC_FAILED``. It is statically linked and makes only three system calls.
+
+A relay task reuses an image that is already on the node. The image is untrusted, so none of its code may run. This
+rules out the node's own ``chroot`` command, whose dynamic loader would read the image's ``/etc/ld.so.preload``.
+Mounting over that file does not help: an image can defeat the mount with a symlink and a ``VOLUME``.
 """
 
 from __future__ import annotations

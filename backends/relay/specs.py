@@ -1,7 +1,8 @@
-"""The shell scripts and Docker specs of dnet-tui's relay service: its containers, services, configs and networks.
+"""Shell scripts and Docker specs for the relay service, which dnet-tui starts to reach nodes without SSH.
 
-The relay container on the manager (hub) and the relay tasks run the host's own bash and sshd, with empty ``/etc``,
-``/run`` and ``/var`` directories. No spec contains a secret.
+The relay service runs a temporary swarm task (relay task) on a node. That task connects to a container on the manager
+(hub). Both run their host's own bash and sshd, with empty ``/etc``, ``/run`` and ``/var`` directories. No spec contains
+a secret.
 """
 
 from __future__ import annotations
@@ -125,10 +126,10 @@ def _tmpfs(target: str) -> Json:
 
 
 def _program_directories(node: Node) -> tuple[str, ...]:
-    """Returns the node's directories with programs and libraries, which are bind-mounted into a relay task.
+    """Returns the node's program and library directories, to bind-mount into dnet-tui's temporary task on that node.
 
-    All of them must exist, or the task fails to start. Mounting ``/`` instead would require a root mount with shared
-    propagation, and would expose more of the node.
+    All of the directories must exist, or the task fails to start. Mounting ``/`` instead would require a root mount
+    with shared propagation, and would expose more of the node.
     """
     return ("/usr", "/bin", "/sbin", "/lib", *(["/lib64"] if node.architecture == "x86_64" else []))
 
@@ -138,9 +139,10 @@ def _own_directories(root: str) -> list[Json]:
 
 
 def hub(network: str, main_hub_id: str = "") -> dict[str, Json]:
-    """Returns the ``HostConfig`` of a relay container (hub).
+    """Returns the ``HostConfig`` of a relay container (hub), through which dnet-tui reaches nodes without SSH.
 
-    If ``main_hub_id`` is given, the new container shares ``/dev/shm`` with that container.
+    An additional relay container shares ``/dev/shm`` with the first one. To create it, pass the first container's ID as
+    ``main_hub_id``.
     """
     return {
         "NetworkMode": network,
@@ -154,7 +156,10 @@ def hub(network: str, main_hub_id: str = "") -> dict[str, Json]:
 
 
 def overlay(name: str, labels: Mapping[str, str]) -> Json:
-    """Returns the spec of the relay's overlay network, which is used if a firewall allows only the swarm ports."""
+    """Returns the spec of a temporary overlay network, over which dnet-tui reaches nodes without SSH.
+
+    The network is needed if a firewall allows only Swarm's own ports between the nodes.
+    """
     return {
         "Name": name,
         "Labels": {**labels},
@@ -166,7 +171,7 @@ def overlay(name: str, labels: Mapping[str, str]) -> Json:
 
 
 def entry_config(name: str, labels: Mapping[str, str], architecture: str) -> Json:
-    """Returns the spec of the swarm config that contains the entrypoint executable of a relay task."""
+    """Returns the spec of a swarm config that holds an executable: the entrypoint of dnet-tui's temporary tasks."""
     return {"Name": name, "Labels": {**labels}, "Data": base64.b64encode(entry.executable(architecture)).decode()}
 
 
@@ -180,11 +185,12 @@ def service(
     config: tuple[str, str],
     args: Sequence[str],
 ) -> Json:
-    """Returns the spec of a service that runs ``args`` once on ``node``, using programs mounted from that node.
+    """Returns the spec of a service that runs a command once on one node, using programs mounted from that node.
 
-    ``config`` is the ID and name of the swarm config that contains the entrypoint. Docker requires an image, but
-    nothing in ``image`` is run: the entrypoint immediately calls ``chroot`` into the directory with the mounts. That
-    directory has a random name, so a malicious image cannot plant files in it.
+    ``args`` is the command. The entrypoint executable comes from a swarm config, given in ``config`` as (ID, name).
+
+    Docker requires an image, but no code from ``image`` runs. The entrypoint immediately calls ``chroot`` into the
+    directory that holds the mounts. That directory has a random name, so a malicious image cannot plant files in it.
     """
     root = f"/node-{secrets.token_hex(8)}"
     program = f"{root}.entry"

@@ -90,10 +90,10 @@ def _with_conflicts(ports: list[PublishedAt], nodes: Mapping[str, Node]) -> tupl
 
 
 def _clash(port: PublishedAt, other: PublishedAt) -> bool:
-    """Returns whether two published ports conflict on a node.
+    """Returns whether two publications of the same port number compete for that port on some node.
 
-    Two host-mode services conflict even before their tasks run: the scheduler keeps the second service's tasks pending
-    while the port is in use on the nodes.
+    Two host-mode services also conflict if one of them has no task on a node yet. Swarm keeps that service's tasks
+    pending for as long as the other service holds the port.
     """
     if port.service_id and port.service_id == other.service_id:
         return False

@@ -86,9 +86,9 @@ def reasons_of(failures: Sequence[Failure]) -> str:
 
 
 def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
-    """Returns the incident for a crash loop, counting only the failures within the timeline's period.
+    """Returns the timeline incident for a crash loop.
 
-    Returns ``None`` if all its failures are outside that period.
+    Only failures within the timeline's period are counted. Returns ``None`` if the loop has no failure in that period.
     """
     run = [failure for failure in loop if past.is_in_period(failure.at)]
     if not run:
@@ -128,18 +128,20 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
 
 
 def _were_rejected(run: Sequence[Failure]) -> bool:
-    """Returns whether all these failures are tasks in Swarm's ``rejected`` state, which never started.
+    """Returns whether all failures in ``run`` are tasks that Swarm marked ``rejected``, so that they never started.
 
-    A failure known only from dockerd's log has no task state. It counts if a rejected task has the same error message.
+    A failure known only from dockerd's log has no task state. Such a failure is treated as rejected if a rejected task
+    has the same error message.
     """
     errors = {failure.error for failure in run if failure.task is not None and failure.task.state == "rejected"}
     return all(failure.error in errors for failure in run)
 
 
 def _still_fails(past: Past, last: Failure) -> bool:
-    """Returns whether a crash loop may still be going on, given its ``last`` failure.
+    """Returns whether a crash loop may still be going on. ``last`` is the loop's most recent failure.
 
-    It is over once the service or container has been removed, stopped or updated, or Swarm no longer restarts the task.
+    The loop is over once the service or container has been removed, stopped or updated. It is also over once Swarm
+    stops creating replacement tasks.
     """
     if last.subject.kind is not Kind.SERVICE:
         container = past.snapshot.containers.get(last.subject.id)
@@ -153,8 +155,9 @@ def _still_fails(past: Past, last: Failure) -> bool:
 
 
 def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incident]:
-    """Yields incidents for isolated failures: those not already attributed to a crash loop, outage, deploy or full
-    disk.
+    """Yields timeline incidents for isolated failures of tasks and containers.
+
+    The caller must leave out failures that belong to another incident: a crash loop, outage, deploy or full disk.
     """
     groups: dict[tuple[Key, str, IncidentKind], list[Failure]] = defaultdict(list)
     for failure in failures:

@@ -252,10 +252,10 @@ def _add_changes(update: PastUpdate, changes: Sequence[str]) -> None:
 
 
 def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateStep) -> None:
-    """Attributes a task that was replaced with a different spec to the service update that caused this.
+    """Attributes a task replacement to the service update that caused it.
 
-    That is the last update before the replacement, unless it had finished and made different changes. In that case, a
-    new update is inserted into ``updates``.
+    ``step`` records that a task was replaced by a task with a different spec. The cause is normally the latest earlier
+    update. If that update had already finished and made different changes, a new update is inserted into ``updates``.
     """
     earlier = [update for update in updates if update.start <= step.at + _SAME_STEP]
     update = earlier[-1] if earlier else None
@@ -279,9 +279,10 @@ def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateSt
 
 
 def _add_unrecorded(updates: list[PastUpdate], service_id: str, step: _UpdateStep, earliest: float) -> None:
-    """Adds to ``updates`` the changes that were made to a service while the recorder was not running.
+    """Adds to ``updates`` the changes that were made to a service while ``dnet-tui record`` was not running.
 
-    ``earliest`` is when the recording stopped. Changes that a known update already explains are skipped.
+    ``step`` holds the changes that were noticed when recording resumed. ``earliest`` is the time at which recording had
+    stopped. Changes that a known update already explains are skipped.
     """
     earlier = [update for update in updates if update.start <= step.at + _SAME_STEP]
     known = _labels(change for update in earlier if update.start >= earliest for change in update.changes)
@@ -295,9 +296,10 @@ def _add_unrecorded(updates: list[PastUpdate], service_id: str, step: _UpdateSte
 
 
 def claim_failed_updates(updates: Iterable[PastUpdate], failures: Iterable[Failure]) -> list[Failure]:
-    """Attaches task failures to the paused or automatically rolled back service update that created those tasks.
+    """Attaches task failures to the failed service updates that caused them. Returns the remaining failures.
 
-    Returns the remaining failures.
+    An update has failed if Swarm paused it or rolled it back automatically. A task's failure belongs to the update that
+    created the task.
     """
     failed: dict[str, list[PastUpdate]] = defaultdict(list)
     for update in updates:

@@ -37,12 +37,15 @@ async def trace(
     ``target`` is one of:
 
     - The key of a service, task or container.
-    - A name or an address, as the source would use it. For ``match`` and ``ambiguity``, see ``DestinationFinder``.
-    - The key of a node, to test the published port ``port`` on that node.
-    - An empty string, to test that port on every node.
+    - A name or an address, as the source would use it.
+    - The key of a node. The test connects to a published port on that node.
+    - An empty string. The test connects to a published port on every node.
 
-    ``prepare`` is an optional callback that is awaited with the IDs of nodes before tests first run on them. The time
-    it takes does not count towards the reported duration.
+    If ``target`` is a name, Docker objects may have that name too. If exactly one does, pass its key as ``match``. If
+    several do, pass an error message as ``ambiguity``. That error is raised only if DNS cannot resolve the name.
+
+    ``prepare`` is an optional callback. It is awaited with the IDs of nodes before tests first run on them. Its time
+    does not count towards the reported duration.
 
     A step that cannot be tested is reported as unknown. Raises ``LookupError`` if the source or the target no longer
     exists.
@@ -75,7 +78,8 @@ async def trace(
     merged = _merged(reports)
     if len(reports) > 1 and merged.verdict is TraceVerdict.REACHED and len({one.message for one in reports}) > 1:
         targets = listing(sorted({one.target for one in reports}))
-        merged = replace(merged, message=f"{client.name} reaches {name}, which its replicas resolve to {targets}.")
+        message = f"{client.name} reaches {name}. Depending on the replica, the name resolves to {targets}."
+        merged = replace(merged, message=message)
     sender, end = groups[0][0], groups[0][1].end
     is_open = merged.verdict is not TraceVerdict.BLOCKED
     if is_open and end is not None and (behind := await loopback.behind_proxy(cluster, sender, end, port, protocol)):
@@ -89,9 +93,10 @@ async def trace(
 def _grouped(
     source: TraceEnd, replicas: Sequence[TraceEndpoint], destinations: Sequence[Destination]
 ) -> list[tuple[TraceEnd, Destination]]:
-    """Groups the source's replicas by the destination that the typed name resolves to in each of them.
+    """Groups the source's replicas by their destination. ``destinations`` holds one entry per replica.
 
-    For example, ``host.docker.internal`` resolves to a different node for replicas on different nodes.
+    The same host name can resolve differently in each replica. For example, ``host.docker.internal`` resolves to the
+    node on which the replica runs.
     """
     distinct = [one for index, one in enumerate(destinations) if one not in destinations[:index]]
     if len(distinct) == 1:
@@ -111,7 +116,10 @@ def _grouped(
 async def _test(
     cluster: Cluster, source: TraceEnd, destination: Destination, name: str, port: int, protocol: str
 ) -> TraceReport:
-    """Runs the connectivity test from ``source`` to one destination, which the user typed as ``name``."""
+    """Runs the connectivity test from ``source`` to one destination.
+
+    ``name`` is the destination as the user typed it, for use in messages.
+    """
     hops = tuple(hop for hop, _ in destination.hops)
     if destination.end is not None:
         tested = report(await Tester(cluster, source, destination.end, port, protocol).evidence())

@@ -1,6 +1,7 @@
 """Finds which container, service, node or external host an IP address belongs to.
 
-The answer depends on the node on which the address was seen.
+Node-local networks, such as ``bridge``, use the same addresses on every node. A lookup therefore also needs the node on
+which the address was seen.
 """
 
 from __future__ import annotations
@@ -80,8 +81,8 @@ class FlowTarget(NamedTuple):
 class Owners:
     """Maps IP addresses and published ports to the containers, services and nodes that own them in one snapshot.
 
-    With ``tasks``, connections are attributed to tasks rather than services. ``name_of`` returns the host name of an
-    external address.
+    By default, a task's connections are attributed to its service. Pass ``tasks=True`` to attribute them to the task.
+    ``name_of`` is a function that returns the host name of an external address.
     """
 
     def __init__(self, snapshot: Snapshot, *, tasks: bool = False, name_of: Callable[[str], str] = str) -> None:
@@ -186,10 +187,10 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
-        """Returns what to show as the server of a connection to a service.
+        """Returns the task or service to show as the server of a connection to a service.
 
-        If the service has exactly one task, that task must have received the connection, so its endpoint is returned.
-        Otherwise the service is returned. With ``node_id``, only tasks on that node count.
+        If the service has exactly one task, the connection must have gone to that task, so the task is returned.
+        Otherwise the service is returned. If ``node_id`` is given, only tasks on that node are considered.
         """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
@@ -223,7 +224,8 @@ class Owners:
     def callers(self, balancer: Owner, address: str) -> set[Member]:
         """Returns the containers that could be the real client of a connection from a Swarm load balancer.
 
-        The load balancer hides the client's IP address behind its own, ``address``.
+        The load balancer applies SNAT, which hides the client's IP address. ``address`` is the load balancer's IP
+        address.
         """
         if balancer.network is None:
             return set()

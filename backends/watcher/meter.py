@@ -83,8 +83,10 @@ class Meter:
 def _load(old: ContainerCounters, new: ContainerCounters, seconds: float, previous: Load | None) -> Load:
     """Computes a container's resource usage from two samples of its counters, taken ``seconds`` apart.
 
-    If the CPU counter went down, the container has restarted, and all rates are reported as 0. The CPU throttling value
-    is averaged with the one in ``previous``, because throttling comes in bursts.
+    If the CPU counter went down, the container has restarted, and all rates are reported as 0.
+
+    CPU throttling comes in bursts, so it is reported as a moving average. ``previous`` is the last result, which holds
+    the average so far.
     """
     if new.cpu < old.cpu:
         old = new

@@ -107,10 +107,11 @@ OPEN: tuple[ActionSpec, ...] = (
 
 
 def owner_of(snapshot: Snapshot, key: Key) -> Key | str:
-    """Returns an object's owner, or the reason why there is none.
+    """Returns the key of an object's owner. If there is no owner, returns a message that says why.
 
-    A container belongs to its task; a task, volume or image to its node; a service, network, config or secret to its
-    stack.
+    - A container belongs to its task.
+    - A task, volume or image belongs to its node.
+    - A service, network, config or secret belongs to its stack.
     """
     obj = get(snapshot, key)
     name = name_of(snapshot, key)

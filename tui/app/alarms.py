@@ -1,6 +1,6 @@
 """Checks the alarm rules against one cluster, and notifies the user once per alarm.
 
-The checks run whichever page or cluster is shown, even while a shell or editor is open.
+The checks keep running while another cluster is on screen, and while a shell or editor is open.
 """
 
 from __future__ import annotations
@@ -68,10 +68,12 @@ class AlarmWatcher:
             self._next.cancel()
 
     def with_needs(self, interest: Interest) -> Interest:
-        """Extends ``interest``, the set of data to fetch in the background, with what the alarm rules need.
+        """Adds containers and metrics to the data that is fetched in the background, if the alarm rules need them.
 
-        While the cluster is on screen, containers and metrics are not fetched until a page has asked for them. While
-        another cluster is on screen, no page asks, so they are fetched if an enabled rule needs them.
+        ``interest`` describes the data to fetch. An extended copy is returned.
+
+        For the cluster on screen, containers are added only after a page has loaded them once. A cluster that is not on
+        screen has no page to load anything. For such a cluster, the enabled rules decide what is added.
         """
         checks = set() if self._workspace.on_screen else {rule.check for rule in self.state.rules if not rule.is_off}
         metrics = not checks.isdisjoint({"disk", "load"})
@@ -135,8 +137,9 @@ class AlarmWatcher:
             self._workspace.start_task(self._run(alarm), "the alarm command")
 
     def _show(self, alarms: Sequence[Alarm]) -> None:
-        """Shows alarms in a pop-up message until the next key press, together with earlier alarms that are still
-        unread.
+        """Shows alarms in a pop-up message, which stays until the next key press.
+
+        If an earlier pop-up is still on screen, the new one repeats its alarms.
         """
         toast, key = self._workspace.screen.toast, self._workspace.keymap.key("alarm.go")
         unread = any(message.alarms_of is self._workspace for message in toast.messages)
@@ -204,9 +207,10 @@ class AlarmWatcher:
     # Keys
 
     def go(self, *, announced: bool) -> None:
-        """Opens the list of alarms.
+        """Opens the list of alarms, or jumps to the object that an alarm is about.
 
-        If a notification has just ``announced`` exactly one alarm, goes to the object that the alarm is about instead.
+        Set ``announced`` if a pop-up with alarms was just on screen. The jump happens if that pop-up had exactly one
+        alarm.
         """
         key = self._unread[0].key if announced and len(self._unread) == 1 else None
         if key is not None and key.kind is not Kind.SWARM and get(self._workspace.cluster.snapshot, key) is not None:

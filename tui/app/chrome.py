@@ -28,7 +28,7 @@ STATUS_SECONDS = 4.0
 
 
 class Chrome:
-    """The header, tab bar and footer of the main screen. They describe whichever cluster is currently shown."""
+    """The header, tab bar and footer of the main screen. All open clusters share one instance."""
 
     def __init__(self, app: DnetApp) -> None:
         self._app = app
@@ -42,7 +42,10 @@ class Chrome:
         self.footer()
 
     def frame(self, frame: Frame) -> None:
-        """Redraws the header and the footer if the cluster changes in the screen update ``frame`` may affect them."""
+        """Redraws the header and the footer as needed after the cluster's state has changed.
+
+        ``frame.changes`` says what has changed since the last screen update.
+        """
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
             self._app.clusters.update_states()
@@ -78,7 +81,7 @@ class Chrome:
     # Tab bar
 
     def show_status(self, text: str, *, done: bool = True) -> None:
-        """Shows a message at the right of the tab bar for a few seconds, with a check mark if ``done``."""
+        """Shows a message at the right of the tab bar for a few seconds. ``done=False`` omits the check mark."""
         mark = (f" {sym('check')} " if done else " ", "ok")
         self.status = line(mark, (text, "strong bold" if done else ""), " ") if text else ()
         self._draw_status()
@@ -152,8 +155,8 @@ class Chrome:
 def _tab_of(view: str, outer: Kind | None) -> str:
     """Returns the tab to highlight for a view.
 
-    ``outer`` is the kind of object that the user opened to get here, if any, and its tab takes priority. For example,
-    the list of one service's tasks highlights the services tab.
+    If the user opened the view from an object, ``outer`` is that object's kind, which then decides the tab. For
+    example, the list of one service's tasks highlights the services tab.
     """
     if outer is not None and f"{outer.value}s" in VIEWS:
         return f"{outer.value}s"

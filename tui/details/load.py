@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from backends.traffic.flow import FlowEndpoint
 
 #: Why network metrics of containers are unavailable.
-HIDDEN = "/proc is mounted with hidepid on the node, so only root can read them"
+HIDDEN = "/proc is mounted with hidepid on the node, so reading network counters requires root"
 #: Maximum width of a metric's graph, in cells.
 _GRAPH = 60
 #: Maximum number of inbound peers, and of outbound peers, that are listed by name.
@@ -68,7 +68,10 @@ def rate_line(value: float) -> Line:
 
 
 def metric_line(text: str, near_limit: bool, quiet: bool = False) -> Line:
-    """Styles a metric's value: with a warning symbol if ``near_limit`` is set, otherwise dimmed if ``quiet`` is set."""
+    """Styles a metric's value for display.
+
+    ``near_limit=True`` adds a warning symbol and colour. ``quiet=True`` dims a value that is not near its limit.
+    """
     return (bullet("look"), (text, "warn bold")) if near_limit else ((text, "muted" if quiet else ""),)
 
 
@@ -122,7 +125,7 @@ def sampling_summary(node: NodeLoad) -> str:
 
     If the metrics are collected with a fallback (awk or ``docker stats``), the text names the fallback.
     """
-    by = {"awk": " via awk", "docker": " via docker stats"}.get(node.collector, "")
+    by = {"awk": " via awk fallback", "docker": " via docker stats"}.get(node.collector, "")
     return f"every {span(node.interval)}{by}, overhead {percent(node.cost)} of a core"
 
 

@@ -159,9 +159,9 @@ def rollout_estimate(service: Service) -> str:
 
 
 def failure_policy_text(service: Service, key: str) -> str:
-    """Describes what Swarm does if an update fails: ``pauses after the first failure; ^l rolls back``.
+    """Describes what Swarm does if an update of ``service`` fails, such as ``rolls back after the first failure``.
 
-    ``key`` is the keyboard shortcut for a rollback.
+    ``key`` is the keyboard shortcut for a rollback. The text mentions it if Swarm does not roll back automatically.
     """
     if service.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB):
         return "a job is not rolled back"

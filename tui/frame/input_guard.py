@@ -33,7 +33,8 @@ _EOF_KEYS = ("ctrl+d", "ctrl+@")
 class KeyOrigin:
     """Identifies the key press that started a background operation.
 
-    Used to tell whether the user has moved on by the time the operation wants to ask a question.
+    The operation may later need to open a dialog. This record shows whether the user has pressed another key or left
+    the page in the meantime.
     """
 
     number: int
@@ -98,7 +99,8 @@ class InputGuard:
     def accepts(self, event: events.Key | events.Paste) -> bool:
         """Returns whether to handle a key press or paste.
 
-        When a dialog pops up by itself, input is ignored until the user pauses typing.
+        A dialog can open unexpectedly while the user is typing. The keys that follow were not meant for that dialog, so
+        they are rejected until the user pauses.
         """
         now, key = self.clock.event_time(event), getattr(event, "key", "")
         self.count += 1
@@ -133,10 +135,10 @@ class InputGuard:
         return True
 
     def expect_rest_of_answer(self, rest: str) -> None:
-        """Prepares to ignore the rest of ``yes`` or ``no`` after its first letter has answered a dialog.
+        """Starts ignoring the remaining letters of ``yes`` or ``no``, which are given in ``rest``.
 
-        ``rest`` is the remaining letters, such as ``es``. The user may still type them and press ``enter`` out of
-        habit.
+        A dialog closes as soon as the user presses ``y`` or ``n``. Out of habit, the user may still finish the word and
+        press ``enter``.
         """
         self._rest, self._rest_until = rest, self._last[1] + IDLE_TIME
 
@@ -154,9 +156,9 @@ class InputGuard:
         return in_time and key == "enter"
 
     def call_if_fresh_press(self, call: Callable[[], None]) -> None:
-        """Runs ``call`` unless the last key press came from holding a key down.
+        """Runs ``call``, unless the current key event is an auto-repeat from a key that is held down.
 
-        Terminals do not report held keys, so ``call`` may be delayed briefly to see whether the key repeats.
+        Terminals do not mark auto-repeats. The call may therefore be delayed briefly, to see whether the key repeats.
         """
         if self._pause == math.inf:
             call()

@@ -24,9 +24,9 @@ async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeA
 
 
 def inaccessible_nodes(results: Iterable[NodeAccess], snapshot: Snapshot) -> list[SkippedNode]:
-    """Returns the nodes where dnet-tui could not start its script for diagnosing network problems.
+    """Returns the nodes on which the network diagnostic script could not be started.
 
-    Each comes with the reason and a suggested fix, such as passing ``--allow-helper``.
+    Each entry includes the reason and a suggested fix, such as passing ``--allow-helper``.
     """
     return [
         SkippedNode(

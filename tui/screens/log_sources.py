@@ -18,9 +18,7 @@ from tui.widgets.log import LogView
 
 
 class ReplicaLog(Protocol):
-    """The interface of a log page that shows the merged logs of several replicas, as needed by the dialog that selects
-    replicas.
-    """
+    """A page that shows the merged logs of several replicas. Declares only what ``LogSourcesDialog`` uses."""
 
     view: LogView
 

@@ -99,7 +99,10 @@ def count_column(
 def state_column(
     width: int, cell: Cell[R], status: Callable[[R, RenderContext], str], **options: Unpack[ColumnOptions]
 ) -> Column[R]:
-    """Returns the STATE column of a table, which sorts by the severity of ``status``, worst first."""
+    """Returns the STATE column of a table. It sorts the rows by severity, worst first.
+
+    ``status`` is a function that returns a row's state, such as ``running``.
+    """
     options = {"keep": True, "sort_key": "S", **options}
     return Column("state", "STATE", width, cell, lambda r, ctx: (rank(state := status(r, ctx)), state), **options)
 

@@ -209,11 +209,12 @@ class _Handover:
 async def hand_over(
     session: TerminalStream, *, source: int = 0, sink: int = 1, typed: bytes = b"", detach: bytes = DETACH_KEY
 ) -> HandoverEnd:
-    """Connects the user's terminal to ``session``, such as a shell, until it ends or the user detaches.
+    """Connects the user's terminal to an exec session, such as a shell. Returns when the session ends or is detached.
 
-    ``source`` and ``sink`` are the terminal's input and output file descriptors. ``typed`` is input that was typed
-    before the session started. The app must already have released the terminal (``App.suspend``). The session is not
-    closed.
+    ``source`` and ``sink`` are the terminal's input and output file descriptors. ``typed`` is input that the user typed
+    before the session started. ``detach`` is the key that detaches.
+
+    The caller must first release the terminal with ``App.suspend``. This function does not close the session.
     """
     with raw(source):
         return await _Handover(session, source, sink, typed, detach).run()
@@ -236,8 +237,10 @@ async def wait_for_enter(
 ) -> None:
     """Prints ``message`` after a shell has ended, and waits for Enter on an empty line.
 
-    This keeps text that was meant for the shell from triggering actions in the app. Set ``typed`` if the user has
-    already started a line.
+    A shell can end while the user is still typing a command. The wait discards the rest of that command, which the app
+    would otherwise treat as shortcuts. Set ``typed`` if the user has already started a line.
+
+    ``ctrl+c``, ``ctrl+d`` and the key given in ``detach`` also end the wait. If ``any_key`` is set, every key does.
     """
     loop = asyncio.get_running_loop()
     back = asyncio.Event()

@@ -77,7 +77,7 @@ class LogView(Scrolled, can_focus=True):
         return out[:height] if len(out) >= height else self._last(height)
 
     def update(self) -> None:
-        """Lays out the visible rows again and redraws those that differ."""
+        """Recomputes the visible rows of the log, and redraws the rows that have changed."""
         self._top, hit = self.buffer.sort_by_time(self._top, -1 if self._hit is None else self._hit)
         self._hit = None if hit < 0 else hit
         height = self.size.height

@@ -63,9 +63,10 @@ def _cell(column: Column[Any], row: Any, ctx: RenderContext) -> Line:
 def measure(
     columns: Iterable[Column[Any]], rows: Sequence[Any], ctx: RenderContext, before: ColumnMeasurements
 ) -> ColumnMeasurements:
-    """Measures how wide each column's content is in ``rows``, and merges that with the earlier measurements ``before``.
+    """Measures the width of each column's content in ``rows``.
 
-    Right-aligned columns are skipped, since they are never resized.
+    The argument ``before`` holds earlier measurements, which are merged into the result. Right-aligned columns are
+    skipped, since they are never resized.
     """
     widths, filled = dict(before.widths), set(before.filled)
     for column in columns:
@@ -80,9 +81,12 @@ def measure(
 def place_columns(
     spec: TableSpec[Any], cells: int, wide: bool, first: str = "", content: ColumnMeasurements | None = None
 ) -> tuple[PlacedColumn, ...]:
-    """Returns the columns that fit in a table ``cells`` characters wide, with their positions and widths.
+    """Chooses the columns that fit in a table, and returns them with their positions and widths.
 
-    ``wide`` adds the columns that are normally hidden. ``first`` is the ID of the sort column.
+    ``cells`` is the table's width in characters. ``wide=True`` adds the columns that are normally hidden.
+
+    ``first`` is the ID of the sort column. If that column belongs to a group, such as the metrics, the group is shown
+    even if it is normally hidden. When space is short, its columns are the last to be dropped.
     """
     group = next((column.group for column in spec.columns if column.id == first), "")
     room = cells - LEFT - RIGHT
@@ -160,7 +164,8 @@ def _widen_names(
 ) -> bool:
     """Widens truncated name columns, then image columns, using space that other columns do not need.
 
-    Updates ``sizes`` in place. Returns whether all names now fit.
+    ``sizes`` holds the current column widths, and is updated in place. ``declared`` holds the columns' default widths.
+    ``room`` is the total width available. Returns whether all names now fit.
     """
     spare = max(0, room - sum(sizes) - GAP * (len(columns) - 1))
     widths = [content.widths.get(column.id, size) for column, size in zip(columns, sizes, strict=True)]
@@ -189,7 +194,11 @@ def _widen_names(
 
 
 def head_line(slots: Sequence[PlacedColumn], sort: str, up: bool) -> Line:
-    """Returns the table's header line, with the ``sort`` column highlighted and marked by an arrow."""
+    """Renders the header line of a table.
+
+    ``sort`` is the ID of the sort column, which is highlighted and gets an arrow. The arrow points up if ``up`` is
+    true.
+    """
     out: list[Span] = []
     at = 0
     for column, x, size in slots:
@@ -287,10 +296,10 @@ def render(
     cells: int,
     measured: RenderedRow | None = None,
 ) -> RenderedRow:
-    """Renders a table row for the visible columns in ``slots``.
+    """Renders a table row. ``slots`` holds the visible columns.
 
-    If only metrics such as CPU usage have changed, pass the row's previous rendering as ``measured``. Only the metric
-    cells are then rendered again.
+    ``measured`` is an optional earlier rendering of the same row. Pass it if only metrics, such as CPU usage, have
+    changed. All cells other than metrics are then reused.
     """
     style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
@@ -329,7 +338,10 @@ _AGE = re.compile(r"\d+[smhdy]\s*$")
 
 
 def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
-    """Returns the indices of the cells that differ between two renderings of a row, ignoring ages such as ``5m``."""
+    """Returns the indices of the cells that differ between two renderings of a row.
+
+    An elapsed time that has merely advanced, as from ``5m`` to ``6m``, is not a difference.
+    """
     out: list[int] = []
     for index, (before, after) in enumerate(zip(old.cells, new.cells, strict=False)):
         if before != after:
@@ -340,10 +352,11 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Renders the first screen line of a table row: the cursor ``bar``, the multi-selection ``mark``, and the cells.
+    """Renders the first screen line of a table row.
 
-    ``name`` is the style of the first cell. ``highlight`` is the style added to the cells whose indices are in
-    ``changed``.
+    The line starts with two symbols: ``bar`` shows the cursor, and ``mark`` shows whether the row is multi-selected.
+    ``name`` is the style of the first cell. ``changed`` holds the indices of the recently changed cells, which get the
+    style ``highlight``.
     """
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):

@@ -63,9 +63,9 @@ def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks that the container exists and that its new name is valid and unused.
+    """Checks the arguments of ``docker rename``. The container must exist, and the new name must be valid and unused.
 
-    Warns if the container is on an overlay network, because engines refuse to rename such containers.
+    Also warns if the container is on an overlay network, because Docker refuses to rename such a container.
     """
     yield from unknown((request.name,), snapshot, Kind.CONTAINER)
     yield from valid_name(request.new_name, "NEW_NAME")
@@ -140,8 +140,9 @@ def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnost
 
 
 def accepts_containers(network: Network) -> bool:
-    """Returns whether ``docker run --network`` can use ``network``: it must be user-defined, and either local or
-    attachable.
+    """Returns whether ``network`` is a user-defined network that standalone containers can join.
+
+    A swarm network accepts standalone containers only if it is attachable.
     """
     return is_user_defined(network.name) and network.name != GATEWAY and (network.attachable or not network.is_swarm)
 

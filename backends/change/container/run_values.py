@@ -27,9 +27,10 @@ _MODE = re.compile(r"(?!.*(.).*\1)[rwm]+\Z")
 
 
 def parse_volume(value: str) -> tuple[str, str]:
-    """Validates a ``--volume`` value and returns ``(source, value)``.
+    """Validates a ``--volume`` value. Returns the volume name or host path, and the unchanged value.
 
-    ``data:/db`` gives ``("data", "data:/db")``. The source is empty for an anonymous volume, such as ``/db``.
+    For example, ``data:/db`` gives ``("data", "data:/db")``. The name is empty for an anonymous volume, such as
+    ``/db``.
     """
     parts = [value] if len(value) < 3 else value.split(":")
     if not value:
@@ -125,8 +126,9 @@ def _gpus(value: str) -> Spec:
 
 
 def _device_limit(key: str, read: Callable[[str], int], value: str) -> Spec:
-    """Parses a per-device I/O limit. With the key ``Rate``, ``/dev/sda:100`` gives ``{"Path": "/dev/sda", "Rate":
-    100}``.
+    """Parses a ``PATH:NUMBER`` value of a flag such as ``--device-read-bps`` into ``{"Path": path, key: number}``.
+
+    ``key`` is the API's field name, ``Rate`` or ``Weight``. ``read`` is the function that parses the number.
     """
     path, _, text = value.partition(":")
     if not path or ":" not in value:

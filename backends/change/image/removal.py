@@ -231,8 +231,9 @@ class ImageStore:
 
     @staticmethod
     def _same_references(name: str, names: Sequence[str]) -> list[str]:
-        """Returns which of an image's tags and digests (``names``) disappear when ``docker rmi NAME`` is run on an
-        engine with the containerd image store.
+        """Returns the tags and digests that ``docker rmi`` removes from an image in the containerd image store.
+
+        ``name`` is the argument of ``docker rmi``. ``names`` holds all tags and digests of the image.
         """
         siblings = [other for other in names if repository(other) == repository(name)]
         if not _tag(name) or all(_tag(other) in ("", _tag(name)) for other in siblings):
@@ -256,8 +257,9 @@ class ImageStore:
         return f"is used by {stopped} (stopped)" if stopped and not only_running else ""
 
     def describe_children(self, image_id: str) -> str:
-        """Returns text such as ``is the base of app:1`` if other images are built on this image; otherwise an empty
-        string.
+        """Names the images that are built on an image, in a phrase such as ``is the base of app:1``.
+
+        Returns an empty string if there are no such images.
         """
         if not any(child in self.names for child in self._children.get(image_id, ())):
             return ""

@@ -16,8 +16,9 @@ _MAX_SCAN = 65_536
 
 @dataclass(frozen=True, slots=True)
 class AddressChoice:
-    """An IP address offered for tab completion, with a description such as ``next free`` or the name of the container
-    that uses it.
+    """An IP address offered for tab completion.
+
+    For a free address, ``description`` is a label such as ``next free``. For a used address, it names the owner.
     """
 
     address: str
@@ -79,9 +80,9 @@ def _on(node_id: str, snapshot: Snapshot) -> str:
 
 
 def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
-    """Yields (subnet, ``--ip-range``) for each subnet of ``network`` with the IP ``version`` 4 or 6.
+    """Yields (subnet, assignable range) for each IPv4 or IPv6 subnet of ``network``. ``version`` is 4 or 6.
 
-    If a subnet has no ``--ip-range``, the range is the whole subnet.
+    The assignable range is the subnet's ``--ip-range``, or else the whole subnet.
     """
     for config in network.ipam.configs:
         subnet, pool = read(config.subnet), read(config.ip_range or config.subnet)
@@ -116,11 +117,10 @@ def free_addresses(network: Network, snapshot: Snapshot, version: int, count: in
 
 
 def far_address(network: Network, snapshot: Snapshot) -> str:
-    """Returns a free IPv4 address that Docker is unlikely to assign automatically soon, and so is suitable as a static
-    address.
+    """Returns a free IPv4 address to suggest as a static address; empty if no suitable address is found.
 
-    Docker assigns addresses from the start of the network's range, so this picks one about 80% of the way through the
-    range. Returns an empty string if none is free there.
+    Docker assigns addresses from the start of a network's range. This function picks an address about 80% into the
+    range, which Docker is unlikely to assign soon.
     """
     held = holders_of_addresses(network, snapshot)
     for subnet, pool in _pools(network, 4):

@@ -1,6 +1,6 @@
 """Registers the ``docker network`` subcommands that dnet-tui can run.
 
-Each has functions that validate it, translate it into API calls, describe it to the user, and undo it.
+A subcommand is registered with functions for validation, translation into API calls, preview and undo.
 """
 
 from __future__ import annotations
@@ -32,7 +32,8 @@ def _node_of_container(request: NetworkConnect | NetworkDisconnect, snapshot: Sn
 def _node_of_networks(request: NetworkRemove, snapshot: Snapshot) -> str | None:
     """Returns the ID of the node on which ``docker network rm`` must run to remove node-local networks.
 
-    Returns an empty string if any network is swarm-scoped or unknown, or if the networks are on different nodes.
+    Returns an empty string unless all the named networks are local to the same node. The command then runs on the
+    engine that dnet-tui is connected to.
     """
     networks = [find_network(snapshot, name) for name in request.names]
     nodes = {network.node_id if network is not None and not network.is_swarm else "" for network in networks}

@@ -39,7 +39,10 @@ def may_stop(effects: Iterable[PredictedEffect], service: str = "") -> bool:
 
 
 def task_summary(counts: Counter[Action]) -> str:
-    """Returns text such as ``2 tasks restart, 1 task stops``; empty if no task is affected."""
+    """Summarizes what a docker command will do to tasks, such as ``2 tasks restart, 1 task stops``.
+
+    Returns an empty string if no task is affected.
+    """
     return ", ".join(
         f"{plural(count, 'task')} {verb}{'s' if count == 1 else ''}"
         + (" with no suitable node" if action is Action.EVICT else "")
@@ -59,17 +62,18 @@ def mounted_at(volume: PredictedEffect) -> str:
 
 
 def when_deleted(volume: PredictedEffect) -> str:
-    """Describes whether and when a docker command will delete ``volume``.
-
-    The result is ``deleted``, ``may be deleted`` or ``Swarm deletes it later``.
-    """
+    """Describes a predicted volume deletion as ``deleted``, ``may be deleted`` or ``Swarm deletes it later``."""
     if volume.delayed:
         return "Swarm deletes it later"
     return "deleted" if volume.certain else "may be deleted"
 
 
 def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Iterator[str]:
-    """Yields warnings about a docker command's predicted effects, such as lost data or pending tasks."""
+    """Yields warnings about a docker command's predicted effects, such as lost data or pending tasks.
+
+    ``moves=False`` omits two warnings: that a task moves away from its data, and that a task will certainly stay
+    pending. The preview of a node drain uses this option.
+    """
     volumes = lost_volumes(effects)
     for delayed in (False, True):
         if not (group := [volume for volume in volumes if volume.delayed is delayed]):
@@ -125,9 +129,9 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         crowded = [effect for effect in overcommitted if effect.note == causes]
         nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
         yield (
-            f"CPU or memory reservations exceed the resources of {nodes}, because pending and completed "
-            f"tasks of {causes} count too. Swarm may repeatedly stop and replace tasks of {owners}, now or "
-            "after a later change. To prevent this, lower a reservation."
+            f"CPU or memory reservations exceed the resources of {nodes}, because Swarm also counts the reservations "
+            f"of pending and completed tasks of {causes}. Swarm may repeatedly stop and replace tasks of {owners}, "
+            "now or after a later change. To prevent this, lower a reservation."
         )
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))

@@ -40,7 +40,10 @@ _PROXIES = (502, 504)
 
 
 def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
-    """Returns the reason why a request may still take effect despite ``error``; empty if it certainly failed."""
+    """Explains why the API call ``step`` may have taken effect although it raised ``error``.
+
+    Returns an empty string if the call certainly had no effect.
+    """
     if isinstance(error, Disconnected | TimedOut | BadResponse):
         return str(error)
     if isinstance(error, ApiError) and error.status in _PROXIES:
@@ -55,9 +58,9 @@ def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
 async def poll_for_effect(
     request: Request, step: ApiCall, target: SpecChange | None, engine: Lookup, reconnect: Reconnect, clock: Clock
 ) -> WriteResult:
-    """Finds out whether an API request took effect after its response was lost.
+    """Finds out whether the API call ``step`` took effect, after its response was lost.
 
-    Polls the engine for up to about 30 seconds.
+    Polls the engine for up to about 30 seconds. If the call updates an object, ``target`` holds the old and new spec.
     """
     probe, result = verb_of(request).check_applied, WriteResult.UNSURE
     with contextlib.suppress(TimeoutError):

@@ -129,7 +129,11 @@ def _range(text: str, what: str) -> tuple[int, int]:
 
 
 def show_port(port: Any) -> str:
-    """Formats a port config as ``8080:80``, or in host mode as ``published=8080,target=80,…,mode=host``."""
+    """Formats an Engine API ``PortConfig`` as a ``--publish`` value.
+
+    An ingress port gets the short syntax, such as ``8080:80``. A host-mode port needs the long syntax, such as
+    ``published=8080,target=80,protocol=tcp,mode=host``.
+    """
     target, published = port.get("TargetPort", 0), port.get("PublishedPort", 0)
     protocol = port.get("Protocol", "tcp")
     if port.get("PublishMode", "ingress") == "ingress":
@@ -149,7 +153,7 @@ PORT = ValueType(
 
 
 class PortPart:
-    """Handles ``--publish``, ``--publish-add`` and ``--publish-rm``."""
+    """Handles the flags that set a service's published ports: ``--publish``, ``--publish-add`` and ``--publish-rm``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         ensure_dict(build.spec, "EndpointSpec")["Ports"] = [

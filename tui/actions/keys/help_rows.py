@@ -129,7 +129,10 @@ def help_groups(
 
 
 def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup]:
-    """Builds the help sections for a page's own key bindings, such as those of a form or of its dropdown list."""
+    """Builds the help sections for keys that work only on the current page, such as the keys of a form.
+
+    If ``fold`` is set, related shortcuts share one row.
+    """
     by_heading: dict[str, list[ActionSpec]] = {}
     actions = keymap.mode_keys.of_view(context.location.view)
     for action in actions:
@@ -141,9 +144,9 @@ def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup
 
 
 def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
-    """Returns copies of ``actions`` without the shortcuts that do not work on the page ``view``.
+    """Returns copies of ``actions`` without the shortcuts that do not work on one page. ``view`` is the page's name.
 
-    A shortcut does not work if the page uses that key for something else, such as text input.
+    A shortcut does not work if the page uses the same key for something else, such as text input.
     """
     if view in INPUT_ONLY_VIEWS:
         active = [action for action in actions if action.id in GLOBAL_ACTIONS or action.id == "back"]
@@ -219,10 +222,10 @@ def _keys(members: Sequence[ActionSpec]) -> str:
 
 
 def _is_redundant_verb(action: ActionSpec) -> bool:
-    """Returns whether the help page can omit an action.
+    """Returns whether to leave an action off the help page.
 
-    It omits ``:sort`` and commands that only open a view, such as ``:services``. An action with a key binding is never
-    omitted.
+    True for ``:sort`` and for commands that only open a view, such as ``:services``. An action with a key binding is
+    always listed.
     """
     return not action.keys and (action.id.startswith("view.") or action.id == "sort.by")
 

@@ -7,10 +7,10 @@ from tui.actions.keys.names import display
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """Returns the key labels for on-screen hints, following the user's key bindings.
+    """Returns a lookup table that lets on-screen hints show the keys that the user has configured.
 
-    Rebinding ``d`` to ``x`` gives ``{"d": "x"}``. Form and dialog keys are listed by action ID: ``{"form.send":
-    "^s"}``.
+    Each rebound default key maps to its new key, as in ``{"d": "x"}``. The table also maps the ID of every form and
+    dialog action to its current key, as in ``{"form.send": "^s"}``.
     """
     hinted = (action for action in keymap.defaults if not action.mode and not action.id.startswith("sort."))
     defaults = {action.id: display(action.keys[0]) for action in hinted if action.keys}

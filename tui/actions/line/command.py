@@ -100,7 +100,10 @@ def _split(line: str) -> list[str]:
 
 
 def explain(text: str, line_ctx: LineContext) -> tuple[str, bool]:
-    """Returns the preview or error message shown above the ``:`` prompt, and whether the input is valid."""
+    """Returns (message, is valid) for the text typed at the ``:`` prompt. The message is shown above the prompt.
+
+    For valid input, the message says what the command will do. Otherwise it describes the error.
+    """
     result = parse(text, line_ctx)
     return (result, False) if isinstance(result, str) else (result.description, True)
 

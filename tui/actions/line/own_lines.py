@@ -13,7 +13,10 @@ _DEPLOY = re.compile(r"deploy(?!\S)", re.IGNORECASE)
 
 
 def spelled_out(line: str, keymap: Keymap) -> str:
-    """Turns ``deploy …`` into ``dnet-tui deploy …``, unless the user has an alias or a command of that name."""
+    """Expands ``deploy …`` to ``dnet-tui deploy …`` in a line typed at the ``:`` prompt.
+
+    The line is left unchanged if the user has defined an alias or a command named ``deploy``.
+    """
     if not _DEPLOY.match(line) or "deploy" in keymap.aliases:
         return line
     is_builtin = any(action.id == "stack.deploy" for action in verbs(keymap).get("deploy", ()))
@@ -21,11 +24,10 @@ def spelled_out(line: str, keymap: Keymap) -> str:
 
 
 def without_script_flags(line: str) -> tuple[str, bool]:
-    """Removes ``--plan`` and ``--yes`` from a typed ``dnet-tui …`` command. Returns (new line, whether it had
-    ``--plan``).
+    """Removes ``--plan`` and ``--yes`` from a ``dnet-tui …`` command typed at the ``:`` prompt.
 
-    The flags are replaced by spaces, so that error positions still match what the user typed. ``--yes`` has no effect,
-    because the UI always shows a preview before a change.
+    Returns the new line, and whether ``--plan`` was given. ``--yes`` is ignored, because the UI always shows a preview
+    before a change. The flags are replaced by spaces, so that error positions still match what the user typed.
     """
     if not OWN_LINE.match(line):
         return line, False

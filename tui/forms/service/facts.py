@@ -249,7 +249,7 @@ def constraint_hint(view: FormView) -> Line | None:
 
 
 def constraint_below(view: FormView) -> Line | None:
-    """Returns the names of the nodes that match the placement constraints, shown below that field."""
+    """Returns the note below the form's constraint field: the names of the nodes that match the constraints."""
     matching, _ = _matching(view)
     return quiet(listing(matching, 6)) if view.list("constraint") and matching else None
 
@@ -263,9 +263,10 @@ def _matching(view: FormView) -> tuple[list[str], int]:
 
 
 def memory_hint(name: str) -> Callable[[FormView], Line | None]:
-    """Returns a function that builds the hint for the memory field ``name``: ``fits on 3 of 5 nodes``.
+    """Returns a function that builds the hint for a memory field of the form, such as ``fits on 3 of 5 nodes``.
 
-    The hint compares the entered amount with the total memory of each node that could run the service.
+    ``name`` identifies the field. The hint compares the entered amount with the total memory of each node that could
+    run the service.
     """
 
     def hint(view: FormView) -> Line | None:

@@ -36,9 +36,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     cluster = connection.cluster
     machines = cluster.nodes
     if machines is None:
-        raise UsageError(
-            "--nodes needs SSH to the nodes, which is not available to scripts in the demo, or when SSH is turned off"
-        )
+        raise UsageError("--nodes needs SSH to the nodes, so it does not work in the demo or with SSH turned off")
     snapshot = (await settle(cluster, _NEED, args.timeout)).snapshot
     nodes = _chosen(snapshot, args.node)
     gate = asyncio.Semaphore(AT_ONCE)

@@ -45,9 +45,10 @@ class CommandReader:
         self._task = TaskSlot()
 
     def supply(self, ui: PageUi, ctx: RenderContext, key: Key) -> RenderContext:
-        """Returns ``ctx`` plus the docker command that would recreate the object ``key``.
+        """Returns a copy of ``ctx`` whose ``commands`` field holds the docker command that recreates an object.
 
-        The command is built in the background, so it may be missing or outdated at first.
+        ``key`` identifies the object. The command is built in the background, so it may be missing or outdated at
+        first.
         """
         if not _has_equivalent_command(ctx.snapshot, key):
             return ctx
@@ -73,7 +74,10 @@ class CommandReader:
 
 
 def copy_command(ui: PageUi, key: Key, *, secrets: bool) -> None:
-    """Copies the command that recreates a service, container, network or volume."""
+    """Copies to the clipboard the docker command that recreates a service, container, network or volume.
+
+    Sensitive values, such as passwords, are redacted unless ``secrets`` is true.
+    """
     ui.start_task(_copy(ui, key, secrets), "copying the command")
 
 
@@ -89,7 +93,10 @@ async def _copy(ui: PageUi, key: Key, secrets: bool) -> None:
 
 
 async def _command(ui: PageUi, key: Key, *, secrets: bool) -> tuple[str, str]:
-    """Returns the Docker command that recreates an object, and a note listing any settings that the command omits."""
+    """Returns the docker command that recreates an object, and a note listing any settings that the command omits.
+
+    Sensitive values, such as passwords, are redacted unless ``secrets`` is true.
+    """
     from backends.change.equivalent import read_equivalent
     from backends.change.request import redacted_line, render
 

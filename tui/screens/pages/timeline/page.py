@@ -135,8 +135,10 @@ class TimelinePage(ListPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the timeline. ``location.argument`` is the start time as the user typed it, such as ``2h``, or empty
-        for the default time range.
+        """Shows the timeline.
+
+        ``location.argument`` is the start time that the user typed, such as ``2h``. If the user typed no start time,
+        the default time range is shown.
         """
         reader, since = self.ui.timeline, None
         if location.since is None or location.argument != self._opened_with:
@@ -185,8 +187,7 @@ class TimelinePage(ListPage):
     def current_location(self) -> Location:
         """The page's view state, which is passed to ``open`` when the user navigates back to this page.
 
-        Its ``since`` field is set only as a signal: when ``open`` sees it, it keeps the current time range instead of
-        resetting it.
+        The ``since`` field is used only as a flag. It tells ``open`` to keep the chart's current time range.
         """
         return replace(super().current_location, since=("", self._window.span, None))
 
@@ -331,17 +332,16 @@ class TimelinePage(ListPage):
         elif self.ui.timeline.is_reading:
             activity = "reading"
         count = len(self._histories)
-        lanes = f"lane {self._lane_index + 1:,} of {count:,}" if self._on_lanes and count else plural(count, "lane")
+        lanes = f"row {self._lane_index + 1:,} of {count:,}" if self._on_lanes and count else plural(count, "row")
         span = duration(round(self._window.span / 60) * 60)
         is_current = self._window.end >= self._latest - 1 and self.ui.session.replay is None
         progress: Line = (bullet("changing"), (activity, "chg")) if activity else ()
         return spaced(progress or self._title_keys(), lanes if timeline else "", f"last {span}" if is_current else span)
 
     def _title_keys(self) -> Line:
-        """Returns key hints for the chart's title bar: moving the time cursor, and panning.
+        """Returns the key hints for the chart's title bar: the keys that move the time cursor, and the keys that pan.
 
-        When replaying a recording, the zoom keys are shown instead of the pan keys, because the footer then has no room
-        for them.
+        While a recording is replayed, the footer has no room for the zoom keys. They then replace the pan keys here.
         """
         if self.location.filter or self.edit is not None:
             return ()
@@ -361,8 +361,9 @@ class TimelinePage(ListPage):
         return spaced(faults, f"{count} since {moment(self._timeline.since, ctx.now, seconds=False)}")
 
     def _notes(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the warnings shown below the list of incidents, such as that some incidents may be missing because a
-        node is unreachable.
+        """Returns the warnings shown below the list of incidents.
+
+        For example, a warning says that incidents may be missing because a node is unreachable.
         """
         if self._describes_lane and self.pane_layout.detail_height:
             return ()  # the detail pane takes up this space, and also mentions missing data
@@ -373,7 +374,7 @@ class TimelinePage(ListPage):
             keys = hints.keys((key("timeline.gaps"), "reasons"))
             if blocked := sorted(map(ctx.snapshot.node_name, blocked_nodes(ctx))):
                 nodes = listing(blocked) if len(blocked) < 3 else plural(len(blocked), "node")
-                text = f"Gaps; SSH does not reach {nodes}"
+                text = f"Gaps in data: SSH does not reach {nodes}"
                 keys = spaced(keys, hints.keys((key("timeline.link") or ":link", "reach nodes")), gap=2)
             rows.append(
                 spaced(cut_line((bullet("unknown"), (text, "muted")), cells - line_width(keys) - 2), keys, gap=2)
@@ -405,9 +406,10 @@ class TimelinePage(ListPage):
         return True
 
     def _select(self, lane: int | None, cell: int | None) -> None:
-        """Moves the chart's cursor to the row ``lane`` (a node or service) and the column ``cell`` (a time).
+        """Moves the chart's cursor.
 
-        Pass ``None`` for either to keep the current row or column.
+        ``lane`` is the index of a row, which stands for a node or service. ``cell`` is the index of a column, which
+        stands for a time. Pass ``None`` to keep the current row or column.
         """
         self._fits = False
         if lane is not None and self._histories:
@@ -472,9 +474,10 @@ class TimelinePage(ListPage):
         self.show_rules()
 
     def _show_period(self, window: TimeWindow) -> None:
-        """Sets the chart's time range, and loads older incidents if the range starts before the loaded period.
+        """Sets the chart's time range. Loads older incidents if the range starts before the period loaded so far.
 
-        Each such load at least doubles the loaded period, up to the maximum, so that scrolling back needs few loads.
+        Each load at least doubles the loaded period, so that scrolling back needs few loads. The period never exceeds
+        ``MAX_SPAN``.
         """
         self._window, since = window.within(self._latest), self.ui.timeline.since
         self._fits = False
