@@ -29,8 +29,8 @@ from backends.model import Changes, Key, NetworkCheckFault, Node, Snapshot
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
+    from backends.access.relay_service import RelayControl
     from backends.access.status import NodeAccessStatus
-    from backends.access.swarm_link import SwarmLink
     from backends.access.target import NodeMapping
     from backends.model.load import Load
     from backends.model.node_reports import ProcessInfo
@@ -58,7 +58,7 @@ class Nodes(Protocol):
         """
 
     @property
-    def swarm_link(self) -> SwarmLink:
+    def relay_service(self) -> RelayControl:
         """The object that starts and stops dnet-tui's relay service.
 
         The relay service is a temporary swarm service. It gives dnet-tui access to nodes that SSH cannot reach.

@@ -12,7 +12,7 @@ import logging
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from backends.access.swarm_link import RelayPolicy
+from backends.access.relay_service import RelayPolicy
 from backends.api import Capability, Engine, ExecRequest, ExecSession, Interest, LinkProvider, NodeLink
 from backends.cluster import FIRST_INTEREST, EngineCluster
 from backends.contexts import EndpointSpec
@@ -75,9 +75,9 @@ class SwarmCluster(EngineCluster):
         """
         super().__init__(engine, interest=interest)
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
-        self.swarm_link = RelayProvider(self, logins, engine_for, relay or RelayPolicy())
-        self._providers: tuple[LinkProvider, ...] = (*providers, self.swarm_link)
-        self._one_shots = self.swarm_link
+        self.relay_service = RelayProvider(self, logins, engine_for, relay or RelayPolicy())
+        self._providers: tuple[LinkProvider, ...] = (*providers, self.relay_service)
+        self._one_shots = self.relay_service
         logins.on_change = self.on_access_change
         self._connector: LinkConnector | None = None
         self._links: dict[str, NodeLink] = {}
@@ -208,7 +208,7 @@ class SwarmCluster(EngineCluster):
 
     async def aclose(self) -> None:
         await self._failover.aclose()
-        await self.swarm_link.leave()  # removing the relay service needs the engines, so do it before they close
+        await self.relay_service.leave()  # removing the relay service needs the engines, so do it before they close
         await super().aclose()
         if self._notify_timer is not None:
             self._notify_timer.cancel()
@@ -267,7 +267,7 @@ class SwarmCluster(EngineCluster):
         """
         if self._links.get(node.id) is self._first_link:
             return None  # this manager is reached only through the endpoint that the user specified
-        offers = (provider.link(node, self) for provider in self._providers if provider is not self.swarm_link)
+        offers = (provider.link(node, self) for provider in self._providers if provider is not self.relay_service)
         return self._engine_for(next(filter(None, offers), None) or self._logins.quiet_link(node, self))
 
     def _switch(self, engine: Engine, info: EngineInfo) -> None:
@@ -281,7 +281,7 @@ class SwarmCluster(EngineCluster):
     # -- nodes joining and leaving ----------------------------------------------------------------------
 
     def _changed(self, changes: Changes) -> None:
-        self.swarm_link.on_changes(changes)
+        self.relay_service.on_changes(changes)
         if Kind.NODE in changes.kinds or changes.links:
             self._sync_nodes()
             if self._may_switch:

@@ -23,7 +23,7 @@ _SLOWEST = {
     for name in (
         *("plans", "trace_walk", "change_walk", "headless_ssh_walk", "rollout_walk", "swarm_walk", "flows_walk"),
         *("lab", "ssh_contract", "copies_lab", "ssh_lab", "logs_lab", "swarm_far_lab"),
-        *("swarm_link_lab", "swarm_link_commands_lab", "swarm_link_endings_lab", "one_shot_walk"),
+        *("relay_service_lab", "relay_service_commands_lab", "relay_service_endings_lab", "one_shot_walk"),
         *("packet_faults_walk", "deploy_walk", "tutorial_walk"),
     )
 }

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from backends import docker_config, folders, own_container
-from backends.access.swarm_link import RelayPolicy, ViaSwarm
+from backends.access.relay_service import RelayPolicy, ViaSwarm
 from backends.contexts import EndpointSpec, engine_label, list_contexts, resolve
 from backends.errors import BackendError
 from tui import logfile
@@ -26,9 +26,9 @@ from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
 from tui.options import StartError, StartOptions, UsageError
 from tui.start.first_requests import FirstRequests, first_kinds
+from tui.start.relay_service import journal_problem, journal_recorder, relay_policy
 from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup
-from tui.start.swarm_link import journal_problem, journal_recorder, relay_policy
 
 if TYPE_CHECKING:
     from backends.api import Interest

@@ -8,8 +8,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from backends.access.relay_service import RelayPlan, RelayStatus, Route
 from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
-from backends.access.swarm_link import RelayPlan, RelayStatus, Route
 from backends.api import Completed, Engine, ExecRequest, ExecSession, Interest
 from backends.cluster import EngineCluster
 from backends.errors import AuthRefused, TimedOut, Unreachable
@@ -109,7 +109,7 @@ class DemoNodes:
     """Simulates host access to the demo's nodes, for shells and commands.
 
     SSH fails for the nodes named in ``without_ssh``. They become reachable when the user starts the simulated relay
-    service, the temporary swarm service that dnet-tui uses instead of SSH. Implements the ``Nodes`` and ``SwarmLink``
+    service, the temporary swarm service that dnet-tui uses instead of SSH. Implements the ``Nodes`` and ``RelayControl``
     protocols.
     """
 
@@ -123,7 +123,7 @@ class DemoNodes:
 
     def __init__(self, cluster: DemoCluster, without_ssh: Collection[str], *, readonly: bool) -> None:
         self._cluster, self._without_ssh = cluster, without_ssh
-        self.swarm_link, self.connect_all = self, cluster.connect_all
+        self.relay_service, self.connect_all = self, cluster.connect_all
         self.refusal = "This session is read-only." if readonly else ""
         self.served = frozenset[str]()
 

@@ -6,7 +6,7 @@ import enum
 
 from msgspec import Struct
 
-from backends.access.swarm_link import RelayStatus
+from backends.access.relay_service import RelayStatus
 from backends.access.target import SshTarget
 from backends.errors import BackendError
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from backends.access.swarm_link import RelayPlan
+from backends.access.relay_service import RelayPlan
 from backends.model import Node
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from backends.access.swarm_link import RelayPlan
+from backends.access.relay_service import RelayPlan
 from backends.errors import Unreachable
 from backends.model import Node, Task
 from backends.relay import entry, specs

@@ -12,7 +12,7 @@ import logging
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Literal, Protocol
 
-from backends.access.swarm_link import RelayPlan, RelayPolicy, RelayRecord, RelayStatus, Route, ViaSwarm
+from backends.access.relay_service import RelayPlan, RelayPolicy, RelayRecord, RelayStatus, Route, ViaSwarm
 from backends.api import Engine, LinkListener, LinkProvider, NodeLink
 from backends.errors import BackendError, Disconnected, PermissionRefused, Unreachable
 from backends.model import Changes, Kind, LinkState, Node, Task
@@ -54,7 +54,7 @@ class RelayProvider(LinkProvider):
     """Creates connections to nodes. Each connection uses SSH, and can fall back to dnet-tui's relay service.
 
     The relay service is a temporary swarm service that gives access to a node. This class also implements
-    ``SwarmLink``, the interface for starting and stopping that service.
+    ``RelayControl``, the interface for starting and stopping that service.
 
     ``logins`` provides the SSH connections.
     """
@@ -105,7 +105,7 @@ class RelayProvider(LinkProvider):
     async def aclose(self) -> None:
         await self._logins.aclose()
 
-    # -- SwarmLink --------------------------------------------------------------------------------------
+    # -- RelayControl --------------------------------------------------------------------------------------
 
     @property
     def automatic(self) -> bool:

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar
 
-from backends.access.swarm_link import Route
+from backends.access.relay_service import Route
 from backends.relay.planning import RouteFailed
 
 _T = TypeVar("_T")

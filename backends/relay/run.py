@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 import asyncssh
 from asyncssh import SSHClientConnection, SSHKey
 
-from backends.access.swarm_link import Route
+from backends.access.relay_service import Route
 from backends.api import Engine, Json, LogOptions
 from backends.change.spec import as_object, nested
 from backends.errors import ApiError, BackendError, Disconnected, NotFound

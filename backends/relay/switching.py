@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
+from backends.access.relay_service import RelayStatus, Route
 from backends.access.status import NodeAccessStatus
-from backends.access.swarm_link import RelayStatus, Route
 from backends.api import (
     Capability,
     Completed,

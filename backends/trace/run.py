@@ -98,18 +98,20 @@ def _grouped(
     The same host name can resolve differently in each replica. For example, ``host.docker.internal`` resolves to the
     node on which the replica runs.
     """
-    distinct = [one for index, one in enumerate(destinations) if one not in destinations[:index]]
+    distinct = [target for index, target in enumerate(destinations) if target not in destinations[:index]]
     if len(distinct) == 1:
         return [(source, distinct[0])]
     return [
         (
             replace(
                 source,
-                endpoints=tuple(a for a, destination in zip(replicas, destinations, strict=True) if destination == one),
+                endpoints=tuple(
+                    a for a, destination in zip(replicas, destinations, strict=True) if destination == target
+                ),
             ),
-            one,
+            target,
         )
-        for one in distinct
+        for target in distinct
     ]
 
 

@@ -1,6 +1,6 @@
 """What every ``NodeLink`` must do. To test a new type of link, add a function that opens one to ``LINKS``.
 
-The relay service needs real engines, so ``test_swarm_link_lab.py`` calls the tests that take an ``engine`` or a
+The relay service needs real engines, so ``test_relay_service_lab.py`` calls the tests that take an ``engine`` or a
 ``link``.
 """
 

@@ -152,7 +152,7 @@ def test_logs_are_read_with_sudo_only_if_the_settings_allow_it(night: Night) -> 
 
 
 @slow
-def test_the_swarm_link_reads_a_node_and_is_no_incident_itself(night: Night) -> None:
+def test_the_relay_service_reads_a_node_and_is_no_incident_itself(night: Night) -> None:
     linked = night.timeline("--via-swarm", user="ops")
 
     assert linked.subjects == expected_subjects(night), linked.summaries

@@ -15,7 +15,7 @@ import sys
 import time
 from urllib.parse import urlencode
 
-from backends.access.swarm_link import RelayPolicy, ViaSwarm
+from backends.access.relay_service import RelayPolicy, ViaSwarm
 from backends.api import ExecRequest, Interest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
@@ -52,12 +52,12 @@ async def _measure(way: str) -> dict[str, float]:
         while not cluster.snapshot.nodes:
             await asyncio.sleep(0.05)
         others = cluster.snapshot.nodes.keys() - {cluster.snapshot.node_id}
-        plans = await cluster.swarm_link.plan(others)
+        plans = await cluster.relay_service.plan(others)
         began = time.perf_counter()
         if way == "SSH":
             cluster.connect_all()
         else:
-            cluster.swarm_link.start(plans)
+            cluster.relay_service.start(plans)
         async with asyncio.timeout(120):
             while others - {one.node_id for one in cluster.snapshot.containers.values()}:
                 await asyncio.sleep(0.01)
@@ -71,7 +71,7 @@ async def _measure(way: str) -> dict[str, float]:
             result["private memory, MB"], result["PSS, MB"] = await _memory()
             await cluster.run(worker, "true")
             result["private memory with the helper, MB"], result["PSS with the helper, MB"] = await _memory()
-            await cluster.swarm_link.end()
+            await cluster.relay_service.end()
         return result
     finally:
         await cluster.aclose()

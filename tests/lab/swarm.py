@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 
 import pytest
 
-from backends.access.swarm_link import RelayPolicy
+from backends.access.relay_service import RelayPolicy
 from backends.access.target import NodeMapping
 from backends.api import Interest, NodeLink
 from backends.contexts import EndpointSpec

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
-from backends.access.swarm_link import RelayRecord
+from backends.access.relay_service import RelayRecord
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Changer

@@ -15,7 +15,7 @@ import pytest
 from textual import events
 
 import tui.screens
-from backends.access.swarm_link import RelayPlan
+from backends.access.relay_service import RelayPlan
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request

@@ -14,13 +14,13 @@ from msgspec.structs import replace as changed
 from textual.pilot import Pilot
 
 from backends.access.questions import YES, Question
+from backends.access.relay_service import RelayPlan, RelayStatus, Route
 from backends.access.status import LinkPhase, NodeAccessStatus, SshObstacle, SshStep
-from backends.access.swarm_link import RelayPlan, RelayStatus, Route
 from backends.api import ExecRequest, ExecSession
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.forwards import Forward
-from backends.model import Changes, Container, Event, EventSource, Key, Kind, LinkState, RelayService, Task
+from backends.model import Changes, Container, Event, EventSource, Key, Kind, LinkState, RelayControl, Task
 from backends.ssh.obstacles import UNKNOWN_HOST_KEY
 from tests.tui.stage import FakeCluster, ManualClock, live, make_app, screen_text
 from tests.tui.test_helper_consent_app import FakeInside
@@ -47,7 +47,7 @@ CONSENT = "Connect through the Swarm (temporary)"
 
 
 class Swarm(FakeNodes):
-    """Workers without SSH, and their ``SwarmLink``. The test decides when a started link is up."""
+    """Workers without SSH, and their ``RelayControl``. The test decides when a started link is up."""
 
     refusal, automatic, relay_image = "", False, ""
     confirmation = ""
@@ -65,7 +65,7 @@ class Swarm(FakeNodes):
         self.cluster: Any = FakeCluster(live(snapshot))
         self.cluster.nodes, self.cluster.inside, self.cluster.exec = self, FakeInside(), self._exec
         self.states = {id: NodeAccessStatus(obstacle=NO_KEY) for id in ids}
-        self.swarm_link = self
+        self.relay_service = self
         self.plans: dict[str, RelayPlan] = {}
         self.started: list[RelayPlan] = []
         self.shells: list[Key] = []
@@ -210,7 +210,7 @@ async def test_production_asks_for_its_name(by_address: bool) -> None:
         assert fake.started
 
 
-async def test_refusal_replaces_the_swarm_link_and_a_remote_session_gets_no_command() -> None:
+async def test_refusal_replaces_the_relay_service_and_a_remote_session_gets_no_command() -> None:
     fake = Swarm()
     fake.refusal, fake.remote = "This session is read-only.", True
     async with fake.running() as pilot:
@@ -474,7 +474,7 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         await fake.shows(pilot, "relay, overlay", "no SSH key or agent", "relay 1", "D stop")
         # AND the details tell a colleague's link from this one
         relays = [
-            RelayService(id=run, name=name, run=run, node_id="n1", user=run)
+            RelayControl(id=run, name=name, run=run, node_id="n1", user=run)
             for run, name in (("me", "relay-n1"), ("ann", "other"))
         ]
         fake.update(relays=by_id(*relays))

@@ -39,7 +39,7 @@ class FakeNodes:
     tested: list[NodeMapping] = field(default_factory=list)
     remote: bool = False
     local: bool = True
-    swarm_link: Any = field(
+    relay_service: Any = field(
         default_factory=lambda: SimpleNamespace(served=frozenset(), automatic=False, refusal="", confirmation="")
     )
 

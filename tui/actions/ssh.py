@@ -39,7 +39,7 @@ def _has_nodes(context: ActionContext) -> Applies:
 
 def _has_relay(context: ActionContext) -> Applies:
     nodes = context.ui.cluster.nodes
-    return (nodes is not None and bool(nodes.swarm_link.served)) or "no relay service is active"
+    return (nodes is not None and bool(nodes.relay_service.served)) or "no relay service is active"
 
 
 def _uses_ssh(context: ActionContext) -> Applies:

@@ -98,7 +98,7 @@ def _try_nodes(workspace: Workspace, *node_ids: str) -> None:
     nodes = workspace.cluster.nodes
     if nodes is None:
         return
-    snapshot, served = workspace.cluster.snapshot, nodes.swarm_link.served
+    snapshot, served = workspace.cluster.snapshot, nodes.relay_service.served
     if node_ids and all(node_id in served and is_connected(snapshot, node_id) for node_id in node_ids):
         workspace.hint(f"connected through the relay service; {workspace.ctx.hint('M')} tests SSH")
         return

@@ -26,7 +26,7 @@ from tui.details.reaching import Choices
 from tui.render import RenderContext
 from tui.screens.reaching import HostKeyList, MissingKey, ReachDialog, WaitingForNodes
 from tui.screens.yes_no import YesNo
-from tui.start.swarm_link import journal_problem
+from tui.start.relay_service import journal_problem
 
 if TYPE_CHECKING:
     from tui.app.prompting import PromptScheduler
@@ -108,7 +108,7 @@ class NodeReach:
                 await self._wait(node_ids, lambda ctx: not self._any_busy(self._first_links(node_ids, ctx), ctx))
             ctx = self._workspace.render_context()
             needs_choice = self._blocked(node_ids, ctx, host)
-            if (self._chose_ssh or self._nodes.swarm_link.refusal) and self._can_log_in(needs_choice, ctx):
+            if (self._chose_ssh or self._nodes.relay_service.refusal) and self._can_log_in(needs_choice, ctx):
                 await self._use_ssh(needs_choice)
             if not (optional and self._declined):
                 can_skip = optional and not changes
@@ -146,7 +146,7 @@ class NodeReach:
 
         Asks first if shells, port forwards or file copies are using it.
         """
-        workspace, served = self._workspace, self._nodes.swarm_link.served
+        workspace, served = self._workspace, self._nodes.relay_service.served
         forwards = sum(one.node_id in served for one in workspace.forwards.open.values())
         copies = sum(one.node_id in served for one in workspace.running_copies)
         shells = sum(one.end is None and one.target.node_id in served for one in workspace.shells.open)
@@ -161,7 +161,7 @@ class NodeReach:
         if self._allowed_helpers:
             self._cluster.inside.helpers, self._allowed_helpers = None, False
             await self._cluster.inside.aclose()
-        await self._nodes.swarm_link.end()
+        await self._nodes.relay_service.end()
         workspace.show_message("the relay service has ended")
 
     # The steps
@@ -190,7 +190,7 @@ class NodeReach:
         The user can retry SSH, or start a temporary swarm service that relays the connections. The dialog reappears if
         SSH fails again. Returns ``False`` if the user declines.
         """
-        link, again = self._nodes.swarm_link, False
+        link, again = self._nodes.relay_service, False
         while needed := self._blocked(node_ids, self._workspace.render_context(), host):
             if link.automatic:
                 await self._outcome(needed)
@@ -222,7 +222,7 @@ class NodeReach:
         await self._wait((), lambda ctx: not self._trying(ctx), SETTLE)
 
     async def _choices(self, again: bool) -> Choices:
-        nodes, link, session = self._nodes, self._nodes.swarm_link, self._workspace.session
+        nodes, link, session = self._nodes, self._nodes.relay_service, self._workspace.session
         self._workspace.hint("checking the other nodes")
         nodes.connect_all()
         await self._settle()

@@ -22,8 +22,8 @@ from tui.text.symbols import bullet
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
+    from backends.access.relay_service import RelayPlan
     from backends.access.status import SshObstacle
-    from backends.access.swarm_link import RelayPlan
 
 _Group = TypeVar("_Group", bound=Hashable)
 #: Maximum number of node names per row, and of rows per list. The complete lists are shown below the options.

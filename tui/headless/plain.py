@@ -241,7 +241,7 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster, *, fix_onl
         who = f"{listing([*names], MAX_NAMES)} could not be queried: " if any(names) else ""
         messages.append(hint if fix_only else f"{who}{reason}. {hint}".rstrip())
     if blocked and cluster.nodes is not None:
-        link, alternatives = cluster.nodes.swarm_link, []
+        link, alternatives = cluster.nodes.relay_service, []
         if not link.refusal and not link.automatic:
             options = command_line("--via-swarm --confirm", link.confirmation) if link.confirmation else "--via-swarm"
             alternatives.append(

@@ -18,7 +18,7 @@ from importlib import import_module
 from pathlib import Path
 
 from backends import docker_config, folders, own_container
-from backends.access.swarm_link import ViaSwarm
+from backends.access.relay_service import ViaSwarm
 from backends.api import Interest
 from backends.change.run import shutdown
 from backends.cluster import EngineCluster
@@ -32,8 +32,8 @@ from tui.config_guards import ContextSettings
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.failure import report_failure
+from tui.headless.relay_service import script_policy
 from tui.headless.settle import ConnectedCluster
-from tui.headless.swarm_link import script_policy
 from tui.options import STACK_COMMANDS, StartOptions, UsageError
 from tui.text.clean import clean
 

@@ -207,7 +207,7 @@ def starting_links(cluster: Cluster) -> frozenset[str]:
     nodes = cluster.nodes
     if nodes is None:
         return frozenset()
-    statuses = ((id, nodes.access_status(id)) for id in nodes.swarm_link.served)
+    statuses = ((id, nodes.access_status(id)) for id in nodes.relay_service.served)
     return frozenset(id for id, status in statuses if status and status.relay and status.relay.phase == "starting")
 
 
@@ -217,7 +217,7 @@ def starts_links(cluster: Cluster) -> bool:
     The relay service is a temporary swarm service with root access. If this returns true, contacting a node may start
     that service. Callers should then contact only the nodes that they need.
     """
-    return cluster.nodes is not None and cluster.nodes.swarm_link.automatic
+    return cluster.nodes is not None and cluster.nodes.relay_service.automatic
 
 
 async def contact(cluster: Cluster, only: frozenset[str] | None) -> None:

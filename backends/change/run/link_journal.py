@@ -11,7 +11,7 @@ import os
 from dataclasses import replace
 from uuid import uuid4
 
-from backends.access.swarm_link import RelayRecord
+from backends.access.relay_service import RelayRecord
 from backends.change.run.journal import RELAY, ChangeStatus, Journal, JournalEntry, cluster_ids
 from backends.model import Snapshot
 from backends.peers import user_name

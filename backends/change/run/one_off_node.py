@@ -52,7 +52,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
         return by_id[first.node_id], True
 
     volumes = [expanded(mount.source, service) for mount in local if mount.type == "volume"]
-    starts_links = cluster.nodes is not None and cluster.nodes.swarm_link.automatic
+    starts_links = cluster.nodes is not None and cluster.nodes.relay_service.automatic
 
     async def local_data(node: Node) -> tuple[int, bool]:
         """Returns how many of the service's volumes exist on ``node``, and whether the node has the service's image.

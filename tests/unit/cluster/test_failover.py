@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from backends.access.relay_service import RelayStatus
 from backends.access.status import NodeAccessStatus
-from backends.access.swarm_link import RelayStatus
 from backends.access.target import NodeMapping
 from backends.api import Interest, LinkListener
 from backends.change.line import parse_line
@@ -212,7 +212,7 @@ async def test_a_manager_of_another_swarm_is_not_used_and_the_search_goes_on() -
         await until(lambda: swarm.primary == "manager-2")
 
 
-async def test_a_manager_on_the_swarm_link_gets_a_link_of_its_own() -> None:
+async def test_a_manager_on_the_relay_service_gets_a_link_of_its_own() -> None:
     async with swarm_of(EVERYTHING) as swarm:
         await until(lambda: swarm.state("manager-2") is LinkState.LIVE)
         relayed = await swarm.cluster.engine_at(swarm.id("manager-2"))

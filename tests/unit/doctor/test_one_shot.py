@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from backends import swarm_ports
-from backends.access.swarm_link import Route, ViaSwarm
+from backends.access.relay_service import Route, ViaSwarm
 from backends.doctor import examine as examining
 from backends.doctor import measure as measuring
 from backends.doctor.examine import examine
@@ -237,17 +237,17 @@ async def test_only_a_link_without_a_route_gets_tasks_and_only_while_the_consent
         await w.agree("worker-2")
         with pytest.raises(BackendError):
             await w.cluster.engine_at(w.id("worker-2"))
-        assert [w.swarm_link.needs_one_shots(w.id(name)) for name in ("worker-2", "worker-3")] == [needed, False]
-        await w.swarm_link.end()
-        assert not w.swarm_link.needs_one_shots(w.id("worker-2"))
+        assert [w.relay_service.needs_one_shots(w.id(name)) for name in ("worker-2", "worker-3")] == [needed, False]
+        await w.relay_service.end()
+        assert not w.relay_service.needs_one_shots(w.id("worker-2"))
 
 
 @pytest.mark.parametrize("mode", [ViaSwarm.ASK, ViaSwarm.NEVER])
 async def test_no_task_starts_without_consent(mode):
     async with world(mode) as w:
-        assert not w.swarm_link.needs_one_shots(w.id("worker-2"))
+        assert not w.relay_service.needs_one_shots(w.id("worker-2"))
         with pytest.raises(BackendError, match="has ended"):
-            await anext(w.swarm_link.run_once(w.id("worker-2"), b""))
+            await anext(w.relay_service.run_once(w.id("worker-2"), b""))
 
 
 async def test_unfinished_port_tests_are_neither_passed_nor_failed():

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from backends.access.relay_service import RelayStatus
 from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
-from backends.access.swarm_link import RelayStatus
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError, PermissionRefused
 from backends.model import Container, Service, Snapshot, Task

@@ -101,7 +101,7 @@ async def test_snapshot_without_a_recording_has_the_present(server: FakeServer, 
     assert os.listdir(tmp_path) == ["now"]
 
 
-async def test_record_refuses_the_swarm_link(server: FakeServer) -> None:
+async def test_record_refuses_the_relay_service(server: FakeServer) -> None:
     code, messages = await run(server, "--via-swarm", "record")
     assert (code, "only reads the cluster" in messages, server.counters.total) == (2, True, 0)
 

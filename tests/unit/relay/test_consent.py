@@ -8,8 +8,8 @@ import contextlib
 import pytest
 from msgspec.structs import replace
 
+from backends.access.relay_service import RelayPlan, RelayPolicy, RelayStatus, Route, ViaSwarm
 from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
-from backends.access.swarm_link import RelayPlan, RelayPolicy, RelayStatus, Route, ViaSwarm
 from backends.api import Interest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
@@ -57,8 +57,8 @@ class World:
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         policy, interest = RelayPolicy(mode, "Forbidden."), Interest(kinds=frozenset({Kind.NODE}))
         self.cluster = SwarmCluster(engine, logins=self, engine_for=SdkEngine, relay=policy, interest=interest)
-        self.swarm_link = self.cluster.swarm_link
-        self.swarm_link.connect = self._connect
+        self.relay_service = self.cluster.relay_service
+        self.relay_service.connect = self._connect
 
     def link(self, node, cluster):
         return Link(self, node, cluster)
@@ -84,7 +84,7 @@ class World:
         return next(node.id for node in self.cluster.snapshot.nodes.values() if node.name == name)
 
     async def agree(self, *names):
-        self.swarm_link.start(await self.swarm_link.plan(map(self.id, names)))
+        self.relay_service.start(await self.relay_service.plan(map(self.id, names)))
 
     def relay(self, name):
         return self.cluster.access_status(self.id(name)).relay
@@ -112,10 +112,10 @@ async def test_consent_covers_only_the_named_nodes_and_withdraws_their_prompts()
         await w.agree("worker-1", "worker-2")
         await w.cluster.engine_at(w.id("worker-2"))
         assert w.started == [("worker-2", Route.HOST)]
-        assert w.swarm_link.served == {w.id("worker-2")}
+        assert w.relay_service.served == {w.id("worker-2")}
         assert "worker-2" not in w.prompts
         assert "worker-3" in w.prompts
-        assert w.swarm_link.covers("a node that joins later")
+        assert w.relay_service.covers("a node that joins later")
 
 
 async def test_always_serves_the_nodes_without_ssh_until_it_is_ended():
@@ -123,9 +123,9 @@ async def test_always_serves_the_nodes_without_ssh_until_it_is_ended():
         await w.cluster.engine_at(w.id("worker-2"))
         assert w.relay("worker-2").phase == "up"
         assert w.relay("worker-1") is None
-        await w.swarm_link.end()
+        await w.relay_service.end()
         await until(lambda: "worker-2" in w.prompts)
-        assert (w.swarm_link.served, w.swarm_link.automatic) == (frozenset(), False)
+        assert (w.relay_service.served, w.relay_service.automatic) == (frozenset(), False)
         assert w.cluster.snapshot.links[w.id("worker-1")].state is LinkState.LIVE
 
 
@@ -134,7 +134,7 @@ async def test_never_refuses_even_a_yes():
         with pytest.raises(PermissionRefused, match="Forbidden"):
             await w.agree("worker-2")
         with pytest.raises(BackendError):
-            await w.swarm_link.run_for(w.id("worker-2"))
+            await w.relay_service.run_for(w.id("worker-2"))
         assert w.started == []
 
 
@@ -200,8 +200,8 @@ async def test_no_image_is_pulled_that_the_dialog_did_not_name():
         async def plan(ids, prefer):
             return (replace(told, image="other:latest", may_pull=True),)
 
-        w.swarm_link._plan = plan
-        w.swarm_link.start([told])
+        w.relay_service._plan = plan
+        w.relay_service.start([told])
         with pytest.raises(BackendError, match=r"would have to pull an image \(other:latest\)"):
             await w.cluster.engine_at(id)
         assert w.started == []
@@ -212,7 +212,7 @@ async def test_ending_twice_at_once_leaves_the_node_usable():
         for _ in range(2):
             await w.agree("worker-2")
             await w.cluster.engine_at(w.id("worker-2"))
-            await asyncio.gather(w.swarm_link.end(), w.swarm_link.end())
+            await asyncio.gather(w.relay_service.end(), w.relay_service.end())
             await until(lambda: "worker-2" in w.prompts)
         assert len(w.started) == 2
 

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from backends.access.swarm_link import RelayPolicy, RelayRecord, Route
+from backends.access.relay_service import RelayPolicy, RelayRecord, Route
 from backends.model import Node
 from backends.relay.planning import RouteFailed
 from backends.relay.provider import RelayProvider

@@ -14,8 +14,8 @@ from tui.text.symbols import bullet, state, sym
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
+    from backends.access.relay_service import RelayStatus
     from backends.access.status import NodeAccessStatus
-    from backends.access.swarm_link import RelayStatus
     from backends.access.target import SshTarget
 
 #: Display text for the input that an SSH login is waiting for, by kind of prompt.

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 import pytest
 
-from backends.access.swarm_link import Route
-from tests.contract.test_swarm_link_commands_lab import test_exec_and_cp, test_forward
+from backends.access.relay_service import Route
+from tests.contract.test_relay_service_commands_lab import test_exec_and_cp, test_forward
 from tests.lab import firewalls, sample
 from tests.lab import lab as labs
 from tests.lab.firewalls import FIREWALLD, UFW, UFW_BOTH_WAYS, Firewall

@@ -16,7 +16,7 @@ from urllib.parse import urlencode
 import asyncssh
 import pytest
 
-from backends.access.swarm_link import RelayPlan, RelayPolicy, Route, ViaSwarm
+from backends.access.relay_service import RelayPlan, RelayPolicy, Route, ViaSwarm
 from backends.api import Capability, Interest, NodeLink
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError, Unreachable
@@ -82,8 +82,8 @@ async def swarm(lab: Lab, *, image: str = BOX, first_service: Hook | None = None
 
 
 async def consent(cluster: SwarmCluster, *names: str) -> tuple[RelayPlan, ...]:
-    plans = await cluster.swarm_link.plan(id_of(cluster.snapshot, name) for name in names)
-    cluster.swarm_link.start(plans)
+    plans = await cluster.relay_service.plan(id_of(cluster.snapshot, name) for name in names)
+    cluster.relay_service.start(plans)
     return plans
 
 
@@ -201,7 +201,7 @@ async def test_wrong_identity_is_refused(keyless_lab: Lab, wrong: str) -> None:
         with contextlib.suppress(BackendError):
             assert (await cluster.run(node_id, "hostname")).stdout == b"old\n"
         if wrong == "node":  # as with SSH, a wrong engine is not contacted again until the link is started anew
-            await cluster.swarm_link.end()
+            await cluster.relay_service.end()
             await consent(cluster, "old")
         # THEN the next task serves the node
         await until(lambda: live(cluster, "old"), "the next task")

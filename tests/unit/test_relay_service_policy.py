@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from backends import folders, own_container, swarm
-from backends.access.swarm_link import RelayPolicy, RelayRecord
+from backends.access.relay_service import RelayPolicy, RelayRecord
 from backends.change.line import is_change
 from backends.change.run.journal import Journal
 from backends.change.run.link_journal import LinkJournal
@@ -110,7 +110,7 @@ def test_guard_wins_and_is_named(ui: Ui, text: str, line: str, guard: str, sweep
         ),
         f'{ALWAYS}[contexts.prdo]\nvia_swarm = "never"',
         f'{ALWAYS}[contexts.prod]\nvia_swarm = "no"',
-        f'{ALWAYS}[swarm_link]\nmode = "off"',
+        f'{ALWAYS}[relay_service]\nmode = "off"',
         f"{ALWAYS}[aliases]\nreadonly = true",
     ],
 )

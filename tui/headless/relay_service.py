@@ -17,7 +17,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from backends import folders, own_container
-from backends.access.swarm_link import RelayPolicy, RelayRecord, ViaSwarm
+from backends.access.relay_service import RelayPolicy, RelayRecord, ViaSwarm
 from backends.contexts import EndpointSpec, engine_label
 from backends.errors import BackendError
 from backends.model import Snapshot
@@ -27,7 +27,7 @@ from tui.config import Settings
 from tui.headless import plain
 from tui.headless.arguments import LINK_TIMEOUT, Arguments
 from tui.options import StartOptions, UsageError
-from tui.start.swarm_link import journal_problem, journal_recorder, production_names, relay_policy
+from tui.start.relay_service import journal_problem, journal_recorder, production_names, relay_policy
 
 _WHAT = "a temporary service with root rights"
 #: Seconds to delay the "starting" message, so that it can name all nodes: SSH fails on each at a different time.

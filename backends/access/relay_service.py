@@ -19,7 +19,7 @@ class ViaSwarm(enum.StrEnum):
     """When dnet-tui may start its relay service, a temporary swarm service that reaches nodes without SSH."""
 
     ASK = "ask"
-    """Start the relay service only after the user has confirmed it (``SwarmLink.start``)."""
+    """Start the relay service only after the user has confirmed it (``RelayControl.start``)."""
     ALWAYS = "always"
     """Start the relay service without asking, for every node that cannot be reached over SSH."""
     NEVER = "never"
@@ -102,7 +102,7 @@ class RelayPolicy(Struct, frozen=True):
     """Callback that writes an event to dnet-tui's log of changes. It must not raise."""
 
 
-class SwarmLink(Protocol):
+class RelayControl(Protocol):
     """Starts and stops the relay service, a temporary swarm service through which nodes are reached without SSH.
 
     When the relay's state changes, listeners are notified just as they are when ``Nodes.access_status`` changes.

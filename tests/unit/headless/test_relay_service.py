@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 
 from backends import folders
+from backends.access.relay_service import RelayPolicy, RelayRecord, RelayStatus
 from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
-from backends.access.swarm_link import RelayPolicy, RelayRecord, RelayStatus
 from backends.change.run.journal import Journal
 from backends.contexts import resolve
 from backends.errors import BackendError
@@ -26,8 +26,8 @@ from tui.config_guards import ContextSettings
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.plain import SkippedNode
+from tui.headless.relay_service import script_policy
 from tui.headless.settle import settle
-from tui.headless.swarm_link import script_policy
 from tui.options import UsageError, parse
 
 PRODUCTION = {"default": ContextSettings(mark="production", label="shop")}
@@ -131,9 +131,9 @@ def cluster_with(statuses: dict[str, NodeAccessStatus], refusal: str = "", confi
     snapshot = loaded(links={"n2": link(LinkState.DENIED)})
     snapshot = replace(snapshot, nodes={**snapshot.nodes, "n4": Node(id="n4", hostname="w3", state="ready")})
     served = frozenset(id for id, status in statuses.items() if status.relay)
-    swarm_link = SimpleNamespace(refusal=refusal, automatic=False, served=served, confirmation=confirmation)
+    relay_service = SimpleNamespace(refusal=refusal, automatic=False, served=served, confirmation=confirmation)
     return SimpleNamespace(
-        snapshot=snapshot, nodes=SimpleNamespace(local=True, access_status=statuses.get, swarm_link=swarm_link)
+        snapshot=snapshot, nodes=SimpleNamespace(local=True, access_status=statuses.get, relay_service=relay_service)
     )
 
 

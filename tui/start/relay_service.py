@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from backends import own_container
-from backends.access.swarm_link import RelayPolicy, RelayRecord, ViaSwarm
+from backends.access.relay_service import RelayPolicy, RelayRecord, ViaSwarm
 from backends.contexts import EndpointSpec
 from tui.config import Settings
 from tui.options import UsageError
