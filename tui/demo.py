@@ -109,8 +109,8 @@ class DemoNodes:
     """Simulates host access to the demo's nodes, for shells and commands.
 
     SSH fails for the nodes named in ``without_ssh``. They become reachable when the user starts the simulated relay
-    service, the temporary swarm service that dnet-tui uses instead of SSH. Implements the ``Nodes`` and ``RelayControl``
-    protocols.
+    service, the temporary swarm service that dnet-tui uses instead of SSH. Implements the ``Nodes`` and
+    ``RelayControl`` protocols.
     """
 
     local, remote, automatic = True, False, False

@@ -1,5 +1,6 @@
 """Keeps the project in standard English: no words of its former dialect, unique class names, working links."""
 
+import ast
 import re
 from collections import defaultdict
 from pathlib import Path
@@ -28,10 +29,13 @@ BANNED = {
     "first picture": "first paint",
     "last words": "last log lines",
     "row 0": "header",
+    "swarm links?": "relay service",
 }
 _BANNED = re.compile(rf"\b({'|'.join(BANNED)})\b")
-#: Released JSON fields and IDs, which must keep their names. They are only allowed in quotes.
-_RELEASED = re.compile(r"""["`](mend|mend_on|join\.mend|(join\.)?mend-(\d|\{number\})|rang)["`]""")
+#: Released JSON fields, IDs and stored texts, which must keep their names. They are only allowed in quotes.
+_RELEASED = re.compile(
+    r"""["`](Swarm link(: \w*)?|swarm_link|mend|mend_on|join\.mend|(join\.)?mend-(\d|\{number\})|rang)["`]"""
+)
 
 
 def banned_words(line):
@@ -72,6 +76,47 @@ def test_class_names_are_unique():
             modules[name].append(str(path.relative_to(ROOT)))
     assert len(modules) > 500
     assert {name: paths for name, paths in modules.items() if len(paths) > 1} == {}
+
+
+_SCOPES = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
+
+
+def vague_variables(source):
+    """Returns the first line and the name of each ``one``, ``found`` or ``made`` that is used on over two lines."""
+    lines = defaultdict(list)
+
+    def visit(node, owners):
+        if isinstance(node, _SCOPES):
+            owners = owners | dict.fromkeys(bound_names(node), node)
+        name = node.id if isinstance(node, ast.Name) else node.arg if isinstance(node, ast.arg) else None
+        if name in ("one", "found", "made") and name in owners:
+            lines[owners[name], name].append(node.lineno)
+        for child in ast.iter_child_nodes(node):
+            visit(child, owners)
+
+    visit(ast.parse(source), {})
+    return [(min(numbers), name) for (_, name), numbers in lines.items() if max(numbers) - min(numbers) >= 2]
+
+
+def bound_names(scope):
+    for child in ast.iter_child_nodes(scope):
+        if isinstance(child, ast.arg):
+            yield child.arg
+        elif isinstance(child, ast.Name) and isinstance(child.ctx, ast.Store):
+            yield child.id
+        elif not isinstance(child, _SCOPES):
+            yield from bound_names(child)
+
+
+def test_vague_variables_are_detected():
+    assert vague_variables("def f():\n    found = []\n    g()\n    return found") == [(2, "found")]
+    assert vague_variables("def f():\n    g(one for one in a)\n    g()\n    g(one for one in b)") == []
+
+
+def test_variables_with_a_long_scope_have_a_noun():
+    sources = {path.relative_to(ROOT): path.read_text() for path in PRODUCT}
+    candidates = {path: text for path, text in sources.items() if re.search(r"\b(one|found|made)\b", text)}
+    assert [f"{path}:{line}: {name}" for path, text in candidates.items() for line, name in vague_variables(text)] == []
 
 
 def anchors(page):

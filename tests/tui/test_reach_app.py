@@ -20,7 +20,7 @@ from backends.api import ExecRequest, ExecSession
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.forwards import Forward
-from backends.model import Changes, Container, Event, EventSource, Key, Kind, LinkState, RelayControl, Task
+from backends.model import Changes, Container, Event, EventSource, Key, Kind, LinkState, RelayService, Task
 from backends.ssh.obstacles import UNKNOWN_HOST_KEY
 from tests.tui.stage import FakeCluster, ManualClock, live, make_app, screen_text
 from tests.tui.test_helper_consent_app import FakeInside
@@ -474,7 +474,7 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         await fake.shows(pilot, "relay, overlay", "no SSH key or agent", "relay 1", "D stop")
         # AND the details tell a colleague's link from this one
         relays = [
-            RelayControl(id=run, name=name, run=run, node_id="n1", user=run)
+            RelayService(id=run, name=name, run=run, node_id="n1", user=run)
             for run, name in (("me", "relay-n1"), ("ann", "other"))
         ]
         fake.update(relays=by_id(*relays))

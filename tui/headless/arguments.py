@@ -272,7 +272,7 @@ _NOTES = {
         "failed; 2 usage or not confirmed.\n"
     ),
     "exec": (
-        "Without a command, opens a shell on a terminal (bash, else ash or sh); ctrl+] detaches. For a service, uses\n"
+        "Without a command, opens a shell on a terminal (bash, else ash or sh); ctrl+] ends it. For a service, uses\n"
         "the healthiest replica. The exit code is the command's own, or 126 not executable, 127 not found, 1 failed\n"
         "to start, 2 usage or an ambiguous name. With --all and --nodes it is the highest exit code, or 3 if some\n"
         "targets were unreachable.\nWith --nodes, a single-argument COMMAND is a shell command line: "

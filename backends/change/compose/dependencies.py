@@ -31,7 +31,7 @@ def read_dependencies(services: Sequence[ModelSection]) -> dict[str, dict[str, s
         if edges and service.is_written("depends_on"):
             service.note(
                 "depends_on",
-                "sets the start order for the deploy; Swarm ignores it when it restarts tasks",
+                "sets the start order for the deploy, not for later restarts",
                 translated=True,
             )
     return graph

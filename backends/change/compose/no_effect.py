@@ -6,7 +6,7 @@ _GPUS = "reserve a GPU with generic_resources"
 _CPUS = "limit CPU time with cpus"
 _HOOK = "run the command in the entrypoint"
 _ADDRESS = "reach the service by its name"
-_DEVICES = "Swarm cannot map devices into containers"
+_DEVICES = "Swarm cannot map devices"
 _POOL = "only the subnet can be set"
 
 #: Maps each key to its Swarm alternative. Key paths omit object names and list indexes.
@@ -24,7 +24,7 @@ _ADVICE = {
     "services.devices": _DEVICES,
     "services.dns_opt": "see service update --dns-option-add",
     "services.domainname": "put the full name in hostname",
-    "services.expose": "services on the same network can already reach every port",
+    "services.expose": "all ports are already open within a network",
     "services.external_links": "share an external network",
     "services.gpus": _GPUS,
     "services.group_add": "set a group with user: UID:GID",
