@@ -25,7 +25,10 @@ GUARDS = {
         {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
     ),
     "mark": ('"mark" in [contexts.NAME] to label a context', {"production", "prod", "staging"}),
-    "via_swarm": ('"via_swarm" at the top level or in [contexts.NAME]', {"swarmlink", "useswarm", "relay", "viarelay"}),
+    "via_swarm": (
+        '"via_swarm" at the top level or in [contexts.NAME]',
+        {"swarmlink", "relayservice", "useswarm", "relay", "viarelay"},
+    ),
 }
 
 

@@ -110,7 +110,7 @@ def test_guard_wins_and_is_named(ui: Ui, text: str, line: str, guard: str, sweep
         ),
         f'{ALWAYS}[contexts.prdo]\nvia_swarm = "never"',
         f'{ALWAYS}[contexts.prod]\nvia_swarm = "no"',
-        f'{ALWAYS}[relay_service]\nmode = "off"',
+        *(f'{ALWAYS}[{section}]\nmode = "off"' for section in ("swarm_link", "relay_service")),
         f"{ALWAYS}[aliases]\nreadonly = true",
     ],
 )
