@@ -154,10 +154,10 @@ def _is_attached(container: Container, network: Network) -> bool:
 
 
 def covering_subnet(pair: Pair, address: str) -> NetworkFault | None:
-    """Reports a problem if a Docker network's subnet contains the address of a machine outside Docker.
+    """Reports a problem if a Docker network's subnet hides the external IP address ``address``.
 
-    Only the networks of the source container are checked. Packets from that container to ``address`` would stay on the
-    Docker network and never reach the machine.
+    ``pair`` holds the source and destination of the connection being diagnosed. If the source container is attached to
+    such a network, its packets to ``address`` stay on that network and never arrive.
     """
     for network in _networks(pair, pair.a):
         is_gateway = any(config.gateway == address for config in network.ipam.configs)

@@ -68,12 +68,11 @@ class AlarmWatcher:
             self._next.cancel()
 
     def with_needs(self, interest: Interest) -> Interest:
-        """Adds containers and metrics to the data that is fetched in the background, if the alarm rules need them.
+        """Returns ``interest``, the list of data to fetch from Docker, extended by the data that the alarms need.
 
-        ``interest`` describes the data to fetch. An extended copy is returned.
-
-        For the cluster on screen, containers are added only after a page has loaded them once. A cluster that is not on
-        screen has no page to load anything. For such a cluster, the enabled rules decide what is added.
+        For a cluster that is open in the background, the container list and the metrics are fetched if an enabled alarm
+        rule uses them. For the cluster on screen, the container list is only kept up to date if it has already been
+        loaded.
         """
         checks = set() if self._workspace.on_screen else {rule.check for rule in self.state.rules if not rule.is_off}
         metrics = not checks.isdisjoint({"disk", "load"})

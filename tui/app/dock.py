@@ -443,10 +443,7 @@ class Dock:
         self.arrange()
 
     def footer(self, width: int) -> Line:
-        """Returns the footer's key hints for the shell and log panes.
-
-        They are shown while a shell has the focus, and after the tmux-style prefix key (``ctrl+]`` by default).
-        """
+        """Returns the key hints to show in the footer while the user is working in a shell pane or a log pane."""
         workspace, keymap = self._workspace, self._workspace.keymap
         if (terminal := self.typed_into) is not None:
             ended = terminal.shell.end is not None

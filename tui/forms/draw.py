@@ -40,15 +40,13 @@ _SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", 
 
 @dataclass(frozen=True, slots=True)
 class FieldPosition:
-    """The line on which a form field is drawn, so that a mouse click can select the field.
-
-    ``row`` picks one value of a multi-value field, such as one of several ports.
-    """
+    """Maps a screen line to the form field drawn on it, so that a mouse click can select the field."""
 
     line: int
     at: int
     """Index of the field on the page."""
     row: int
+    """Index of the value, in a field that holds several values, such as a list of ports."""
 
 
 @dataclass(frozen=True, slots=True)

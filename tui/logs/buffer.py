@@ -145,8 +145,10 @@ class LogBuffer:
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
         """Stores the timestamp by which each new log line will be sorted.
 
-        A line that is more than ``LATE`` seconds late gets the newest timestamp, so that a user who follows the log
-        sees it at the bottom. If ``past`` is set, every line keeps its own timestamp.
+        A live line can be more than ``LATE`` seconds older than the newest line in the buffer. Such a line is sorted to
+        the end, so that a user who is following the log still sees it.
+
+        Pass ``past=True`` for lines loaded from the log's history. Those are always sorted by their own timestamps.
         """
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._sorted_count == len(times)

@@ -60,8 +60,9 @@ class _PlannedService:
 
     @property
     def sizes(self) -> set[str]:
-        """The names of the placement checks that concern a node's capacity: ``cpu``, ``memory`` and any generic
-        resources that the service reserves.
+        """The names of the resources that can limit where the service runs.
+
+        These are ``cpu``, ``memory`` and any generic resources that the service reserves, such as GPUs.
         """
         return {"cpu", "memory", *(kind for kind, _ in self.service.resources.reserve_generic)}
 

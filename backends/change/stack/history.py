@@ -52,12 +52,12 @@ def operator() -> str:
 
 
 def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
-    """Returns the names of the secrets and configs that the given service specs mount, keyed by service and mount path.
+    """Returns the name of each secret and config that the service specs of a Compose file mount.
 
-    An example is ``{"shop_db secret /run/secrets/password": "shop_password"}``.
+    Each key consists of the service, the object type and the mount path. An example is ``{"shop_db secret
+    /run/secrets/password": "shop_password"}``.
 
-    Pass the specs that were built from the Compose file. The running services may use other names, because someone may
-    have rotated a secret by hand.
+    Do not pass the specs of the running services: someone may have rotated their secrets by hand.
     """
     return {
         reference_key(spec["Name"], noun, entry): entry[f"{noun}Name"]

@@ -185,10 +185,10 @@ def publisher(snapshot: Snapshot, port: int, node_id: str | None) -> tuple[Key, 
 
 
 def address_user(snapshot: Snapshot, address: str, seen_from: TraceEndpoint | None) -> AddressUser | None:
-    """Returns the service or container that has an IP address; ``None`` if unknown.
+    """Returns the service or container that has the IP address ``address``, or ``None`` if that is unknown.
 
-    The same address can exist in several networks. ``seen_from`` is the client container, and only what that client
-    would reach counts.
+    The same address can exist in several networks, so it is looked up from the viewpoint of the client container
+    ``seen_from``.
     """
     if seen_from is None:
         return None
