@@ -151,7 +151,7 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
         ids = " or ".join(f"{item.id[:12]} ({_distinguishing_detail(item, snapshot)})" for item in several[:4])
         return error(f"{message}.", flag, f"use the ID: {ids}")
     if _belongs_to_relay(snapshot, kind, text):
-        hint = "stop the relay from the dnet-tui session that started it, or use the docker CLI"
+        hint = "stop the relay in the dnet-tui session that started it, or use the docker CLI"
         message = f"{kind} {text} belongs to a relay service (dnet-tui's temporary node access) and is removed with it."
         return error(message, flag, hint)
     objects: Sequence[Findable] = tuple(getattr(snapshot, f"{kind}s").values())

@@ -221,7 +221,7 @@ def _into_empty_bridge(
         f"{to} is in {route.to}, the subnet of {route.interface} on {space}, "
         f"but no container there has that address: {transit.what} to it never leave the node."
     )
-    hint = "if it is another machine's address, give that Docker network a different subnet"
+    hint = "if the address belongs to another machine, change the subnet of the overlapping Docker network"
     return fault_in(space, FaultCause.SUBNET_OVERLAP, message, "", hint)
 
 

@@ -104,7 +104,8 @@ class OneShotProbes:
             return access
         hint = "Allow 4789/udp and 7946 between the nodes, or use SSH."
         problem = (
-            f"it cannot connect to dnet-tui's relay service on the manager, and a diagnostic task failed: {problem}"
+            "it cannot connect to dnet-tui's relay service on the manager, "
+            f"and the fallback (a temporary diagnostic task) also failed: {problem}"
         )
         return replace(access, method=None, problem=problem, hint=hint)
 

@@ -70,7 +70,7 @@ def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Colle
     images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
     if not images:
         hint = "Set relay_image to any small image that the node has or can pull."
-        return RelayPlan(node.id, problem="has no task whose image the relay can reuse", hint=hint)
+        return RelayPlan(node.id, problem="has no known image to run the relay task from", hint=hint)
     image = min(images, key=lambda image: image not in prefer)
     return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"))
 

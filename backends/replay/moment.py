@@ -116,6 +116,6 @@ def read_state(recording: RecordedHistory, at: float) -> Snapshot:
 
 def _settled(link: Link) -> Link:
     if link.state is LinkState.CONNECTING:
-        problem = link.problem or "The node was not connected yet at this point in the recording."
+        problem = link.problem or "The recorder had not yet connected to the node at this time."
         link = structs.replace(link, state=LinkState.UNREACHABLE, problem=problem)
     return structs.replace(link, next_try=None)

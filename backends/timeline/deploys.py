@@ -145,7 +145,7 @@ def _from_recording(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
             )
             gaps = ((end, start) for (_, end), (start, _) in pairwise(past.sources.recorded.spans))
             earliest = next((end for end, start in gaps if time < start <= at), None)
-            text = f"{service.name}: {', '.join(changes)}{'' if earliest is None else ', while nothing was recorded'}"
+            text = f"{service.name}: {', '.join(changes)}{'' if earliest is None else ', during a recording gap'}"
             seen = Observation(at=time, source=RECORDING, text=text)
             yield service.id, _UpdateStep(time, "changed", tuple(changes), seen, earliest)
 

@@ -128,7 +128,7 @@ def _all_gaps(past: Past) -> Iterator[HistoryGap]:
         yield replace(whole, source="logs", reason="a recording has no engine or kernel logs", total=False)
         live = {node_id for node_id, link in past.snapshot.links.items() if link.state is LinkState.LIVE}
         for node_id in sorted(past.snapshot.nodes.keys() - live - _recorded_nodes(past)):
-            reason = "the recorder could not connect to this node, so only its task states were recorded"
+            reason = "the recorder could not connect to this node; only task states from the managers were recorded"
             yield replace(whole, lane=Key(Kind.NODE, node_id), source="engine", reason=reason, total=False)
         return
     managers = [id for id in past.read if id in past.nodes and past.nodes[id].role == "manager"]

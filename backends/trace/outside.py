@@ -60,7 +60,9 @@ def _name(pair: Pair) -> HopOutcome:
     by_search = answer.by != "hosts" and answer.full not in ("", host)
     seen = f"{host}{f' (as {answer.full})' * by_search} → {listing(answer.addresses)}, from {answer.by}"
     if by_search and plain is not None and plain.addresses and set(plain.addresses).isdisjoint(answer.addresses):
-        message = f"In {pair.a.name}, a search domain turns {host} into {answer.full}, which has another address."
+        message = (
+            f"In {pair.a.name}, a search domain turns {host} into {answer.full}, which resolves to a different address."
+        )
         hint = f"use {host}. with the final dot, lower ndots, or remove that search domain"
         fault = pair.fault(FaultCause.FOREIGN_NAME, message, "", "", f"{host}. → {listing(plain.addresses)}", hint)
         return failed(NAME, fault, seen)
@@ -207,7 +209,7 @@ def _firewall(pair: Pair) -> HopOutcome:
     if pair.works:
         return passed(FILTER, "traffic allowed")
     if fate is None:
-        return unknown(FILTER, "not tested: no test packet was tracked through the firewall")
+        return unknown(FILTER, "not tested: no test packet was captured at the firewall")
     fault = pair.lost(fate)
     if fault is not None and fate.certain and fault.cause in _FIREWALL_CAUSES:
         return failed(FILTER, fault, f"{pair.to}: {_connect_result(pair) or 'no reply to ping'}", *fate.seen)

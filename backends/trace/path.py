@@ -61,7 +61,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         return failed(VIRTUAL, exhausted, seen)
     if fate is None:
         message = f"The virtual IP {address} of {pair.target.name} did not respond on {node}, but its tasks did."
-        why = "cause unknown: the test packet could not be tracked, or a retry succeeded"
+        why = "cause unknown: the failure is intermittent, or the test packet could not be captured"
         return pair.fail(VIRTUAL, FaultCause.NO_ANSWER, message, "", "", seen, why, node=node)
     is_past = fate.ended.at not in ("", pair.a.id) and not fate.in_balancer
     lacking = next((one for one in pair.known_faults(FaultCause.KERNEL_MODULE) if "ip_vs" in one.message), None)
@@ -331,14 +331,14 @@ def check_size(pair: Pair) -> HopOutcome:
     if rule := evidence.length_rules.get((pair.a.name, pair.address)):
         message = f"Large TCP segments between {pair.a.name} and {pair.to} are dropped: connections open, then hang."
         fault = replace(rule, cause=FaultCause.MTU, message=message, evidence=(rule.message, *rule.evidence))
-        return failed(SIZE, fault, "pings arrive, but a firewall rule matches the length of TCP segments")
+        return failed(SIZE, fault, "pings arrive, but a firewall rule drops large TCP segments")
     pings = [evidence.ping(one.sender, one.address, one.size) for one in tests]
     if pings and pings[0] is not None and pings[0].result == "ok" and None in pings:
         return unknown(SIZE, f"packets of {tests[0].size} bytes arrive; the return path could not be tested")
     if not pings or any(one is None or one.result not in ("ok", "too big") for one in pings):
         return unknown(SIZE, "not tested: no reply to small pings")
     if reported := next((one for one in pings if one is not None and one.mtu), None):
-        return passed(SIZE, f"packets of {reported.mtu} bytes arrive; {reported.by} reports that limit")
+        return passed(SIZE, f"packets of {reported.mtu} bytes arrive; {reported.by} reports that as the path MTU")
     return passed(SIZE, f"packets of {tests[0].size} bytes arrive", ms=pings[0].ms if pings[0] else 0.0)
 
 

@@ -195,7 +195,7 @@ def check_port(pair: Pair) -> HopOutcome:
         message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
         fault = pair.fault(FaultCause.NO_ANSWER, message, "", "", _see_log(pair))
         return failed(PORT, fault, f"{where}: {call.result}")
-    why = "cause unknown: the test packet could not be tracked, or a retry succeeded"
+    why = "cause unknown: the failure is intermittent, or the test packet could not be captured"
     return pair.fail(
         PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", "", "", why
     )

@@ -35,8 +35,8 @@ DOCK: tuple[ActionSpec, ...] = (
         id="dock.add",
         title="open in pane",
         help=(
-            "Moves the current log, events, capture or rollout view to the dock (shell and log panes). In other "
-            "lists, opens a pane that shows the log of whichever row is selected."
+            "Moves the current log, events, capture or rollout view to the dock (shell and log panes). In any other "
+            "view, opens a pane that shows the log of whichever row is selected."
         ),
         keys=("underscore",),
         low_priority=True,

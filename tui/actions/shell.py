@@ -76,7 +76,7 @@ def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
 
 def _can_open_shell(context: ActionContext) -> Applies:
     result = can_exec(context)
-    return f"{result}; :run-copy starts a temporary one" if str(result).startswith("no replica of") else result
+    return f"{result}; :run-copy starts a temporary copy" if str(result).startswith("no replica of") else result
 
 
 def replicas_pending(context: ActionContext, key: Key) -> bool:

@@ -137,7 +137,7 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
     ),
     program_command(
         id="link.offer",
-        title="reach nodes",
+        title="connect nodes",
         help="Shows other ways to connect to nodes that SSH cannot reach, such as a temporary relay service.",
         verb="link",
         when=_has_nodes,

@@ -196,7 +196,7 @@ async def _open(
         shell.send(typed)
         workspace.dock.enter(workspace.dock.add_shell(shell, shell.emulator))
         if prefix:
-            workspace.hint(f"the shell was not ready, so keys from {workspace.keymap.prefix_label} on were ignored")
+            workspace.hint(f"the shell was not ready, so {workspace.keymap.prefix_label} and later keys were ignored")
         return
     if docked:
         workspace.show_toast(shell.no_emulator, "warn")

@@ -102,7 +102,7 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
 
     add(reasons, "look")
     if choices.servable:
-        choice("y", "Connect through the Swarm", " (temporary)")
+        choice("y", "Connect through the relay", " (temporary)")
         _consent(sheet, choices, pulls)
     else:
         choice("", "The relay service is not available")
@@ -135,7 +135,7 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
         ("with root rights", "warn bold"),
         f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a relay container on ",
         f"{snapshot.node_name(snapshot.node_id)}. This ",
-        ("bypasses their SSH rules and login records", "warn bold"),
+        ("bypasses their SSH access controls and login logs", "warn bold"),
         ". It stops when you quit, ",
         "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
         " Metrics and network tests may run temporary helper containers as root ",

@@ -314,7 +314,9 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
     for label, items in (("ports", ports), ("networks", [line(net.name) for net in report.networks])):
         if items:
             rows.append(one_row(label, *on_rows(items, cells - 10, 1), cells=cells))
-    return tuple(rows) or (line(("Every service named in an environment variable has received traffic.", "muted")),)
+    return tuple(rows) or (
+        line(("All services that others name in their environment have received traffic.", "muted")),
+    )
 
 
 def _unmet(unmet: UnusedDependency) -> Line:

@@ -14,7 +14,7 @@ _YES: Option = (
     "--yes",
     "",
     "",
-    "in a container that lacks your dnet-tui configuration: continue without its safeguards, such as readonly",
+    "if dnet-tui runs in a container without your configuration: continue without safeguards such as readonly",
 )
 #: Default ``--timeout`` if dnet-tui may start its relay service to reach nodes without SSH. It is longer than usual,
 #: because SSH must fail first, and a node may have to pull an image.
@@ -64,8 +64,7 @@ _CONFIRMING: tuple[Option, ...] = (
         "--confirm",
         "",
         "NAME",
-        "the word that dnet-tui asks you to type, usually the object's name; required for risky changes in production, "
-        "or if quorum would be lost",
+        "confirm a risky change, usually with the object's name; required in production, or if quorum would be lost",
     ),
     _WITHOUT_JOURNAL,
 )
@@ -164,7 +163,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
             "files copied in are owned by the container's user, if it has one, instead of their original owner",
         ),
         ("--quiet", "-q", "", "print no progress and no summary"),
-        ("--yes", "-y", "", "do not ask before writing directly into an existing file (not atomic)"),
+        ("--yes", "-y", "", "do not ask before overwriting in place (not atomic), as for bind-mounted files"),
         (
             "--confirm",
             "",

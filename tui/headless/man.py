@@ -13,9 +13,9 @@ _ABOUT = (
     "(the relay service). With a COMMAND it runs non-interactively, for scripts."
 )
 _VIA_SWARM = (
-    "With --via-swarm, commands may also use a helper container, as with --allow-helper, and --timeout is "
-    f"{arguments.LINK_TIMEOUT:g} by default, except for check. In a context marked production it needs --confirm with "
-    'the context\'s name; --confirm can be repeated. It is refused if the session is read-only or via_swarm is "never".'
+    f"--via-swarm implies --allow-helper, and raises the default --timeout to {arguments.LINK_TIMEOUT:g} seconds "
+    "(except for check). In a context marked production, it needs --confirm with the context's name, in addition to "
+    'any --confirm that the command needs. --via-swarm is refused if the session is read-only or via_swarm is "never".'
 )
 _ENVIRONMENT = (
     ("DOCKER_HOST, DOCKER_CONTEXT, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "the engine, as for the docker CLI"),

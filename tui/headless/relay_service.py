@@ -89,8 +89,8 @@ async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
         raise UsageError(
             f"--via-swarm: this context is marked production; it needs {command_line('--confirm', names[0])}{also}"
         )
-    plain.note(f"--via-swarm starts {_WHAT} on each needed node that SSH cannot reach.")
-    plain.note("It bypasses their SSH rules and login records.")
+    plain.note(f"--via-swarm starts {_WHAT} on nodes that this command needs but SSH cannot reach.")
+    plain.note("It bypasses their SSH access controls and login logs.")
     if await plain.prompt(f"This context is marked production. Type {names[0]}: ") not in names:
         raise UsageError("cancelled; nothing was started")
 

@@ -59,7 +59,7 @@ class ReachDialog(ConfirmDialog):
         return self._rows[1]
 
     def button_label(self) -> str:
-        return "Connect through the Swarm"
+        return "Connect through the relay"
 
     def buttons(self) -> Sequence[Button]:
         _, connect = super().buttons()

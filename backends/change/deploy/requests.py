@@ -62,7 +62,7 @@ class ComposeDeploy(StackDeploy):
             Flag(
                 "reset-rotated",
                 types.BOOL,
-                "Restore the Compose file's secrets and configs if replaced by hand",
+                "Undo manual rotations: use the Compose file's secrets and configs",
                 Section.SENDING,
             ),
             Flag("skip-checks", types.BOOL, "Do not check placement, images and bind mounts", Section.SENDING),

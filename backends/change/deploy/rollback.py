@@ -37,7 +37,9 @@ def chosen_revision(state: StackState, number: str) -> Revision:
     lists = f"{quoting.command_line('dnet-tui revisions', state.name)} lists them"
     if not number:
         if (default := state.default_target()) is None:
-            raise refuse(f"{state.name} has no earlier revision that worked", "REVISION", f"give a number; {lists}")
+            raise refuse(
+                f"{state.name} has no earlier revision that worked", "REVISION", f"specify a revision number; {lists}"
+            )
         return default
     revision = next((each for each in state.revisions if each.number == int(number)), None)
     if revision is None:

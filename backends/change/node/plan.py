@@ -48,7 +48,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             lines.append("Tasks whose constraints no longer match move to other nodes.")
         elif not availability:
             actions = {effect.action for effect in compiled.effects if effect.kind == "task"}
-            outdated = " or because Swarm now replaces outdated tasks" if Action.REPLACE in actions else ""
+            outdated = " or because some tasks still use an older service spec" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of placement constraints{outdated}, {summary}." if summary else unaffected)
         description = _merge(description, PlanSummary(f"Label {name}", tuple(lines)))

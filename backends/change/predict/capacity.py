@@ -87,7 +87,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
     rivals = rivals if needs_room(service) else []
     contested = {node_id for _, _, nodes in rivals for node_id in nodes}
     uncertain_reason = (
-        f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may take the free resources first"
+        f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may take the free CPU or memory first"
     )
     snapshot = _without(freed, snapshot)
     eligible = placement(service, snapshot)
@@ -192,7 +192,7 @@ def contended(
             spare = _spare([left[id] for id in nodes[name]], amount(service.resources), counts[name], service)
             if rivals and name not in warned and spare < sum(demand.values()):
                 names = listing([other for other in rivals if demand[other]], 3)
-                yield from may_stay_pending(own, f"new tasks of {names} may take the free resources first")
+                yield from may_stay_pending(own, f"new tasks of {names} may take the free CPU or memory first")
                 break
 
 

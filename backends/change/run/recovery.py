@@ -265,7 +265,7 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
     for write in prepared.compiled.writes:
         if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:
             return (
-                f"continuing would {removal.what}, which is not part of the interrupted change. To do that anyway, "
+                f"this would also {removal.what}, which is not part of the interrupted change. To do that anyway, "
                 "discard the interrupted change and run the original command again"
             )
         if isinstance(prepared.plan.request, StackDeploy) and (new := step_of(write, prepared)).planned:

@@ -181,7 +181,10 @@ def describe(
         f"The entrypoint does not run. The copy gets no traffic, and {service.name} is not changed.",
     )
     networks = [names.get(network.target, network.target) for network in service.networks]
-    fallback = "if the image lacks `sleep` to keep the copy alive, your command runs as PID 1: no stdin, no time limit"
+    fallback = (
+        "the copy's main process is normally `sleep`. If the image has no `sleep` command, "
+        "your command takes its place, without stdin or a time limit"
+    )
     facts = (
         *(("shares", _mount_text(mount, service)) for mount in shared_mounts(service)),
         ("networks", listing(networks, 8)),

@@ -115,7 +115,7 @@ def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
         return node.tag, ""
     if isinstance(node, yaml.MappingNode):
         return {
-            "depends_on": ("depends_on with conditions", "write a list of names, which docker ignores"),
+            "depends_on": ("depends_on with conditions", "use a plain list of names (docker accepts but ignores it)"),
             "env_file": ("env_file with path and required", "write only the path"),
         }.get(name)
     if not isinstance(node, yaml.ScalarNode):

@@ -313,7 +313,7 @@ class _Writer:
 
     def _hosts(self, lines: Sequence[str], service: str) -> list[str]:
         hosts = [f"{name}:{words[0]}" for words in map(str.split, lines) for name in words[1:]]
-        self.lost += [f"which host names share a line in /etc/hosts of {service}"] if len(hosts) != len(lines) else []
+        self.lost += [f"the line grouping of the extra_hosts of {service}"] if len(hosts) != len(lines) else []
         return self._unique(hosts, f"hosts of {service}")
 
     def _healthcheck(self, check: Spec | None) -> Spec:

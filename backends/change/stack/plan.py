@@ -179,7 +179,7 @@ def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) ->
     removes = any(step.method == "DELETE" for step in compiled.writes)
     note = "to restore removed services, deploy the previous file" if removes else ""
     if not undo_requests:
-        return Undo(note="none automatic: deploy the previous compose file")
+        return Undo(note="none: the previous compose file has to be deployed again")
     return Undo(undo_requests[0] if len(undo_requests) == 1 else RequestSequence(parts=tuple(undo_requests)), note)
 
 

@@ -226,7 +226,9 @@ def _check_network(evidence: UrlEvidence, response: WebResponse) -> Step:
     used = owner.network if owner is not None else None
     if used is not None and dialled is not None and (used in shared or dialled.result == "open"):
         return passed(NETWORK, f"{evidence.front.name} connects on {used.name}, to {dialled.host}")
-    seen = (f"it connected to {dialled.host}, on {used.name}",) if used is not None and dialled is not None else ()
+    seen: tuple[str, ...] = ()
+    if used is not None and dialled is not None:
+        seen = (f"{evidence.front.name} tried to connect to {dialled.host}, on {used.name}",)
     is_stuck = _is_gateway_error(evidence, response) and not evidence.forwarding.address
     for problem in route.problems if route is not None and is_stuck else ():
         if problem.fault.cause is FaultCause.PROXY_NETWORK and (problem.effect is RouteEffect.UNREACHABLE or seen):

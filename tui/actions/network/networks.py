@@ -47,7 +47,7 @@ def _is_ingress(context: ActionContext) -> Applies:
     if not isinstance(network, Network):
         return "the network no longer exists"
     if not network.ingress:
-        return "a network cannot be changed; only ingress can be replaced in place"
+        return "a network cannot be edited; only ingress can be recreated here"
     return needs_manager(context)
 
 

@@ -86,7 +86,7 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
     page_key("timeline.read", "reload", "Reloads the timeline.", "r"),
     page_key(
         "timeline.link",
-        "reach nodes",
+        "connect nodes",
         "Shows other ways to connect to nodes that SSH cannot reach, such as a temporary relay service.",
         "L",
         call="link-offer",

@@ -96,7 +96,7 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
         return state("ready", "this engine")
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:
-        return (("manager data only", "muted"),)
+        return (("via the managers", "muted"),)
     if access_status is not None and access_status.relay is not None:
         return _relay_line(link, access_status.relay, ctx)
     if access_status is not None and access_status.obstacle is not None and access_status.obstacle.step == "key":
@@ -428,7 +428,7 @@ def _facts_grid(target: SshTarget, cells: int) -> list[Line]:
         [((fact.field, "muted"),), fact.value or "none", ((fact.source, "muted"),), ((fact.overridden, "muted"),)]
         for fact in target.facts
     ]
-    return [(), *grid(("", "value", "source", "also set in"), rows, cells, cuts="lmrr")] if rows else []
+    return [(), *grid(("", "value", "source", "overrides"), rows, cells, cuts="lmrr")] if rows else []
 
 
 def _add_steps(sheet: Sheet, access_status: NodeAccessStatus) -> None:

@@ -160,7 +160,7 @@ def subnet_hint(view: FormView) -> Line | None:
     texts = view.list("subnet")
     if not texts:
         if driver(view) not in ("bridge", "overlay") or view.text("config-from"):
-            return quiet("any") if driver(view) not in LAN_DRIVERS else quiet("LAN subnet")
+            return quiet("automatic") if driver(view) not in LAN_DRIVERS else quiet("LAN subnet")
         first = free_subnets(view)
         return quiet(f"{first[0]} if empty" if first else "")
     if any(f.severity > Severity.NOTE for f in view.errors("subnet")):

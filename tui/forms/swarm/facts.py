@@ -227,7 +227,7 @@ def availability_hint(view: FormView) -> Line | None:
 def autolock_hint(view: FormView) -> Line | None:
     if view.text("autolock") == "true":
         return caution("save the unlock key")
-    return quiet("no unlock key")
+    return quiet("no unlock key needed")
 
 
 def checks(view: FormView) -> Iterator[Diagnostic]:

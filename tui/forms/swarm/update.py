@@ -85,8 +85,8 @@ def _autolock(view: FormView) -> Line | None:
     now = view.text("autolock") == "true"
     before = view.original is not None and view.original.values.get("autolock") == ("true",)
     if now and not before:
-        return caution("store the key: see :tokens")
-    return quiet("key needed after restart" if now else "no unlock key")
+        return caution("save the key from :tokens")
+    return quiet("key needed after restart" if now else "no unlock key needed")
 
 
 def _expiry(view: FormView) -> Line | None:

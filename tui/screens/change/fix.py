@@ -164,7 +164,7 @@ class FixDialog(ConfirmDialog):
             self._obstacle = "The demo's nodes are simulated, and cannot run this command."
         elif self._in_container and fix.continues_after_stop:
             self._obstacle = (
-                "The helper container would stop with the engine, halfway through this command. "
+                "This command stops Docker, which would kill the helper container that runs it. "
                 "Log in to the node and run the command there."
             )
         super().__init__(ui, answer, fix.node if is_typed and not self._obstacle else None)
@@ -186,7 +186,7 @@ class FixDialog(ConfirmDialog):
         sheet.fact("reason", fault.message, (f"  {fault.cause.value}", "muted"))
         warnings = list(fix.warnings)
         if fix.stops_engine and self._in_container:
-            warnings.append("The helper container stops with the engine, so the exit code may stay unknown.")
+            warnings.append("Stopping Docker also stops the helper container, so the exit code may be unknown.")
         if (age := time.time() - self._offer.found_at) > _OLD:
             warnings.append(f"This was found {plural(int(age // 60), 'minute')} ago. The node may have changed since.")
         sheet.gap()

@@ -93,7 +93,7 @@ class FilesPage(ListPage):
         return (*(cut_line(row, cells) for row in rows), *self.ui.copies.rows(ctx.now, cells))
 
     def _notes(self, ctx: RenderContext) -> list[str]:
-        partial_note = ["Partial listing: too many files for an image without 'find' and 'stat'."]
+        partial_note = ["Partial listing: a directory this large needs 'find' and 'stat' in the image."]
         notes = partial_note if self._folder is not None and self._folder.partial else []
         if self._folder is None and self.ui.copies.running:
             notes.append("Waiting: the engine cannot list a container's files during a copy.")

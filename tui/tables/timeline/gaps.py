@@ -73,7 +73,7 @@ def _impact(row: GapRow, now: float) -> str:
         return "some incidents may be missing, because this source has no data for the period"
     first, last = row.uncovered[0].start, row.uncovered[-1].end
     if len(row.uncovered) > 1:
-        return f"nothing is known about {len(row.uncovered)} periods from {period(first, last, now)}"
+        return f"nothing is known about {len(row.uncovered)} intervals in the period {period(first, last, now)}"
     if (first, last) == (row.gap.start, row.gap.end):
         return "nothing is known about this period"
     return f"nothing is known from {period(first, last, now)}; some incidents may be missing in the rest of the period"

@@ -375,7 +375,7 @@ class TimelinePage(ListPage):
             if blocked := sorted(map(ctx.snapshot.node_name, blocked_nodes(ctx))):
                 nodes = listing(blocked) if len(blocked) < 3 else plural(len(blocked), "node")
                 text = f"Gaps in data: SSH does not reach {nodes}"
-                keys = spaced(keys, hints.keys((key("timeline.link") or ":link", "reach nodes")), gap=2)
+                keys = spaced(keys, hints.keys((key("timeline.link") or ":link", "connect nodes")), gap=2)
             rows.append(
                 spaced(cut_line((bullet("unknown"), (text, "muted")), cells - line_width(keys) - 2), keys, gap=2)
             )
