@@ -360,7 +360,7 @@ async def test_pinned_image_is_not_pulled(keyless_lab: Lab) -> None:
 async def test_relay_image_serves_a_node_without_tasks(keyless_lab: Lab) -> None:
     async with swarm(keyless_lab, image="") as cluster:
         (plan,) = await consent(cluster, "old")
-        assert (plan.problem, "relay_image" in plan.hint) == ("has no image for the relay", True)
+        assert (plan.problem, "relay_image" in plan.hint) == ("has no known image to run the relay task from", True)
     tag = f"{ADDRESS}/small:1"
     with registries(keyless_lab) as requests:
         async with swarm(keyless_lab, image=tag) as cluster:

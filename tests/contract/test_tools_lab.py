@@ -117,7 +117,7 @@ def test_debug_shell_on_a_node_is_not_the_login_shell(lab: Lab, tmp_path: Path) 
     with Tmux(lab.manager.enter(line, cwd=ROOT, environment=env)) as app:
         app.wait("● ssh")
         # WHEN it is opened on the manager, and on the worker, whose login is not root
-        for name, note in (("manager1", "as root on"), ("worker1", "tools from")):
+        for name, note in (("manager1", "as root on"), ("worker1", "binaries from")):
             app.keys("X")
             if name == "worker1":
                 app.wait("helper container")

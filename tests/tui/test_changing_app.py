@@ -620,7 +620,7 @@ async def test_journal_entry_of_the_relay_service_is_shown_but_never_run(tmp_pat
             await s.see(text)
         for key in ("R", "u", "enter"):
             await s.pilot.press(key)
-            await s.see("not a docker command")
+            await s.see("cannot repeat or undo")
         await s.pilot.press("c")
         await s.see("There is no docker command for this.")
         assert s.outcomes == ["requested"]

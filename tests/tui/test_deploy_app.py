@@ -65,7 +65,7 @@ async def test_a_project_is_fixed_deployed_repeated_and_undone(project, monkeypa
         await s.see("did you mean mem_limit?")
         # WHEN it is fixed in the editor, THEN the plan follows, with notes and variables
         await s.pilot.press("e")
-        await s.see("Listed below: 1 key without effect, 1 key translated, 2 variables")
+        await s.see("Listed below: 1 Compose key without effect, 1 key translated for Swarm, 2 variables")
         assert edited == [("compose.yaml", 6)]
         await s.pilot.press("end")
         await s.see(".env, line 2")

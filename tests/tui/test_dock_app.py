@@ -305,7 +305,7 @@ async def test_prefix_typed_while_a_shell_opens_is_reported_as_dropped() -> None
         workspace.run_shell(key, ExecRequest())
         for key, character in (("a", "a"), (PREFIX, "\x1d"), ("W", "W")):
             workspace.typed_ahead.key(events.Key(key, character))
-        await s.see("^] and the keys after it were dropped")
+        await s.see("^] and later keys were ignored")
 
 
 async def test_shell_that_lost_its_connection_is_ended_with_its_tab(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -145,7 +145,7 @@ def test_keys_typed_during_startup_are_replayed(tmp_path):
 def test_action_key_before_the_first_paint_is_refused(tmp_path):
     with drawn(tmp_path, "quiet", "--view", "containers", blind=b"jr") as program:
         (tmp_path / "load").touch()
-        shows(program, "pressed before the list was shown")
+        shows(program, "ignored because the list was not shown yet")
 
 
 def test_early_key_waits_for_a_slow_feed(tmp_path):

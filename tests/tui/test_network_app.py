@@ -367,7 +367,9 @@ async def test_stale_endpoint_is_disconnected_by_force() -> None:
         # WHEN the network is to be removed THEN the endpoint is listed as stale, and force-disconnected
         s.cursor("myoverlaynetwork")
         await s.press("ctrl+d")
-        await s.see("and 1 stale endpoint. Nothing was removed.", "ghost", "stale", "safe: its container is gone")
+        await s.see(
+            "and 1 stale endpoint. Nothing was removed.", "ghost", "stale", "safe to remove: its container is gone"
+        )
         await s.press("3")
         await s.see("docker network disconnect --force myoverlaynetwork")
         await s.press("y")
@@ -382,7 +384,7 @@ async def test_pasted_connect_command_fills_the_connect_form() -> None:
         s.app.main.on_paste(events.Paste("docker network connect --alias adm --ip 10.0.9.99 myoverlaynetwork adminer"))
         # THEN the form of that verb is filled in, and done on the node of the container
         await s.see("connect a container", "10.0.9.99", "Resulting interfaces")
-        await s.until(lambda: ", as adm" in screen_text(s.app), "the alias")
+        await s.until(lambda: ", using the names adm" in screen_text(s.app), "the alias")
         await s.press("ctrl+s")
         await s.until(lambda: "myoverlaynetwork" in s.endpoints("manager-2", "adminer"), "the endpoint")
         assert s.endpoints("manager-2", "adminer")["myoverlaynetwork"]["Aliases"] == ["adm"]

@@ -43,7 +43,7 @@ from tui.text.span import plain
 NO_KEY = SshObstacle(SshStep.KEY, "no SSH key or agent", "Log in with ssh -A.")
 TASK = Key(Kind.TASK, "task-far")
 TITLE = "SSH does not reach"
-CONSENT = "Connect through the Swarm (temporary)"
+CONSENT = "Connect through the relay (temporary)"
 
 
 class Swarm(FakeNodes):
@@ -144,8 +144,8 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
             "worker-1 and worker-2: no SSH key or agent",
             "worker-3: still trying SSH",
             "with root rights on worker-1 and worker-2 and on nodes that join or become available later",
-            "bypasses their SSH rules and login records",
-            "Metrics and network tests may run root helper containers on any node.",
+            "bypasses their SSH access controls and login logs",
+            "Metrics and network tests may run temporary helper containers as root on any node.",
             "Pulls nothing.",
             "Log in with ssh -A.",
             "dnet-tui -H ssh://",
@@ -242,7 +242,7 @@ async def test_300_nodes_leave_the_consent_on_screen_and_can_all_be_read() -> No
     async with fake.running() as pilot:
         await pilot.press("A")
         text = await fake.shows(pilot, f"{TITLE} 300 nodes", CONSENT)
-        assert "May pull web:1 on worker-2; the local tag may then point to a newer image." in text
+        assert "May pull web:1 on worker-2; new containers with that tag may then use a newer image." in text
         assert "worker-3: is drained. Make it active." in text
         await pilot.press("end")
         await fake.shows(pilot, "worker-99")
@@ -303,7 +303,7 @@ async def test_cancelling_the_dialog_cancels_a_command_for_all_nodes() -> None:
     async with fake.running() as pilot:
         fake.app.workspace.edit_command("all nodes -- reboot")
         await pilot.press("enter")
-        assert "Continue without" not in await fake.shows(pilot, CONSENT)
+        assert "Skip these nodes" not in await fake.shows(pilot, CONSENT)
         await pilot.press("escape")
         await fake.shows(pilot, "the command was not run")
 
@@ -325,7 +325,7 @@ async def test_network_test_goes_on_after_a_no_and_does_not_ask_again() -> None:
     async with fake.running() as pilot:
         key = fake.ask("n1", world.HOST_KEY)
         asking = asyncio.create_task(prepare_node_access(fake.app.workspace, ["n1", "n2"]))
-        await fake.shows(pilot, "Continue without")
+        await fake.shows(pilot, "Skip these nodes")
         await pilot.press("escape")
         # THEN the login that would keep the test waiting is declined
         assert await key is None
@@ -471,7 +471,7 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         await fake.shows(pilot, "worker-1  not connected: no SSH key or agent", "A connect")
         fake.up("n1", Route.OVERLAY)
         await pilot.press("2")
-        await fake.shows(pilot, "relay, overlay", "no SSH key or agent", "relay 1", "D stop")
+        await fake.shows(pilot, "relay (overlay)", "no SSH key or agent", "relay 1", "D stop")
         # AND the details tell a colleague's link from this one
         relays = [
             RelayService(id=run, name=name, run=run, node_id="n1", user=run)
@@ -481,7 +481,7 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         fake.app.workspace.go(Location("describe", (Key(Kind.NODE, "n1"),)))
         await fake.shows(pilot, "Connection")
         await pilot.press("j", "j", "j", "j")
-        text = await fake.shows(pilot, "relay-n1", "web:1, reused from the node", world.NEW, "started by ann")
+        text = await fake.shows(pilot, "relay-n1", "web:1, already on the node", world.NEW, "started by ann")
         assert "started by me" not in text
         await pilot.press("2", "D")
         assert "has ended" not in await fake.shows(pilot, "ending the relay service")

@@ -266,7 +266,7 @@ async def test_kinds_that_were_not_recorded_say_so(night: Night, tmp_path: Path)
         await s.see("tasks not recorded")
         await s.go(Location("overview"))
         assert "Not recorded at this time: containers." in await s.go(Location("containers"))
-        assert "unknown  not recorded then" in await s.go(Location("differences"))
+        assert "unknown  not recorded at the earlier time" in await s.go(Location("differences"))
 
 
 async def test_no_action_changes_runs_or_dials_anything(night: Night, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -77,7 +77,7 @@ async def test_rollout_is_opened_and_left_running(size: tuple[int, int]) -> None
         text = await shown(app, pilot, "api › update")
         assert "api › update" in text
         if size[1] > 20:
-            assert "1 failure of 1 allowed before rollback" in text
+            assert "1 failure (limit 1, then rollback)" in text
             assert text.count("No such image: shop/api:2") >= 1
             assert "◐ retrying" in text
         assert cluster_of(app).watched[-1:] == [] or SERVICE.id in cluster_of(app).watched[-1].services

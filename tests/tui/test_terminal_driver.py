@@ -409,4 +409,4 @@ def test_changes_are_refused_while_the_screen_lags(tmp_path: Path) -> None:
             time.sleep(0.01)
         # WHEN its row is to be removed THEN that is refused, which frees the link here
         program.send(b"\x04")
-        assert program.when(lambda data: "before the list was shown" in screen(data))
+        assert program.when(lambda data: "the list was not shown yet" in screen(data))

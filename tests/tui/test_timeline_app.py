@@ -137,11 +137,11 @@ async def test_a_name_selects_lanes_and_incidents_among_hundreds(history: Script
         await pilot.press("colon", *"timeline shop_db --since 7h", "enter")
         await until(pilot, shows(app, "1 of 3 since"))
         assert history.reads == [(NOW - 7 * HOUR, True)]
-        assert "3 lanes" in screen_text(app)
+        assert "3 rows" in screen_text(app)
         await pilot.press("slash", *"app54", "enter")
-        await until(pilot, shows(app, "10 lanes"))
+        await until(pilot, shows(app, "10 rows"))
         await pilot.press("escape", "tab", "G")
-        await until(pilot, shows(app, "lane 557 of 557"))
+        await until(pilot, shows(app, "row 557 of 557"))
         assert "▌ idle" in screen_text(app)
 
 

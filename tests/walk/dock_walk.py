@@ -79,7 +79,7 @@ class DockWalk:
         app = self.app
         self.select("mysql", "k")
         app.keys("x")
-        app.wait("Connect through the Swarm (temporary)")
+        app.wait("Connect through the relay (temporary)")
         app.answer("y")
         self.see(r"mysql\.1 on two .*exit or ctrl\+\] to return")
         self.enter_line(f"mysql -p{seed_images.PASSWORD}")

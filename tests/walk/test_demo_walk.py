@@ -93,7 +93,7 @@ def test_shells_on_nodes(app: Tmux) -> None:
     command(app, "tools worker-1", "root@worker-1:~#")
     enter(app, "ip a | grep eth0", "inet 10.20.1.21/24")
     dock(app, "[2 ● tools worker-1]")
-    command(app, "ssh worker-3", "Connect through the Swarm (temporary)")
+    command(app, "ssh worker-3", "Connect through the relay (temporary)")
     app.answer("y")
     app.wait("root@worker-3:~#")
     dock(app, "[3 ● worker-3]")

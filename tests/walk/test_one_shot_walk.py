@@ -78,6 +78,7 @@ def test_doctor_names_the_firewalls_by_one_shot_tasks(swarm: Lab) -> None:
         "worker2": (["4789 udp: sent, but did not arrive"], ""),
     }
     assert result.returncode == 1
-    assert b"worker1 and worker2 were examined by temporary diagnostic tasks" in result.stderr
+    assert b"Gossip peers were not checked on worker1 and worker2, because" in result.stderr
+    assert b"The other checks ran in temporary diagnostic tasks" in result.stderr
     assert b"could not be queried" not in result.stderr
     wait_for(lambda: not _inventory(swarm), "the removal of everything that dnet-tui created", 30)

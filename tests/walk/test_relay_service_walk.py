@@ -47,7 +47,7 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         app.until(lambda screen: "mysql.1" in screen or "worker1" in screen, "the task of mysql")
         # WHEN a shell is opened THEN one dialog covers both workers, and nothing has been started
         app.keys("x")
-        screen = app.wait("Connect through the Swarm (temporary)")
+        screen = app.wait("Connect through the relay (temporary)")
         for words in ("worker1 and worker2: no SSH key or agent", "root rights", "Use SSH", "dnet-tui -H ssh://ops@"):
             assert words in screen
         assert "relay" not in manager.docker("service", "ls")

@@ -159,7 +159,7 @@ def test_user_without_root_or_ssh_key_fixes_both_nodes(shop: Lab) -> None:
         _open_trace(screen, "db:80")
         screen.wait("Start a helper container")
         screen.answer("y")
-        for node, how in (("worker1", "over the relay service"), ("manager1", "in a helper container")):
+        for node, how in (("worker1", "through dnet-tui's relay service"), ("manager1", "in a helper container")):
             screen.wait(f"The firewall on {node}", 60)
             screen.keys("f")
             screen.wait(how)

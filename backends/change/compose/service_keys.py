@@ -111,7 +111,7 @@ def _environment(section: ModelSection) -> Iterator[tuple[str, str | None]]:
         value = section.pop(name)
         if value and "{{" in value and not _SWARM_TEMPLATE.search(value):
             value = value.replace("{{", '{{"{{"}}')
-            section.note(name, 'has "{{" escaped, or Swarm would expand it as a template', translated=True)
+            section.note(name, 'has "{{" escaped to prevent template expansion', translated=True)
         # The docker CLI would replace an empty value with the variable NAME from its own environment. Using the key
         # ``NAME=`` without a value prevents that, since no variable can have that name.
         yield (f"{name}=", None) if value == "" else (name, value)

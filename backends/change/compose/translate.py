@@ -198,7 +198,7 @@ def _network(section: ModelSection, joined: bool) -> Spec:
         network["driver_opts"] = given
     for key, value in given.items() if network.get("driver", "overlay") == "overlay" else ():
         if key == "encrypted" and str(value).lower() in ("false", "0", "no", "off"):
-            message = "enables encryption even if set to false; remove it to disable encryption"
+            message = "encrypts even if set to false; remove the option"
             options.note(key, message, serious=True, label=key)
         elif key.startswith("com.docker.network.bridge."):
             options.note(key, "has no effect on an overlay network", label=key.removeprefix("com.docker.network."))

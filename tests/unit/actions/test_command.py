@@ -273,7 +273,7 @@ def test_forward_completes_to_the_ports_of_the_row_then_to_containers() -> None:
     # WHEN a container is named THEN its ports alone
     assert lines("forward nginx 8", context) == ["forward nginx 8000"]
     # THEN missing arguments are reported
-    assert "needs a port: :forward PORT, or NAME PORT" in str(parse("forward", context))
+    assert "needs a port: :forward [NAME] PORT" in str(parse("forward", context))
     assert "needs a container and a port: :forward NAME PORT" in str(parse("forward", known()))
     assert parse("forward old 80", context) == "old is exited; forwarding needs a running container."
 

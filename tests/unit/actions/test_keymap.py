@@ -262,8 +262,8 @@ def test_punctuation_keys_have_textuals_names(sign: str) -> None:
 @pytest.mark.parametrize(
     ("given", "expected"),
     [
-        ({"form.send": ["x"]}, "'x' types a character in Form: 'send' needs a key like ^x, F8 or tab."),
-        ({"form.send": ["space"]}, "'space' types a character in Form: 'send' needs a key like ^x, F8 or tab."),
+        ({"form.send": ["x"]}, "'x' types a character in Form: 'submit' needs a key like ^x, F8 or tab."),
+        ({"form.send": ["space"]}, "'space' types a character in Form: 'submit' needs a key like ^x, F8 or tab."),
         ({"form.send": ["F4"]}, "F4 is taken by next section in Form."),
         ({"form.send": ["^q"]}, "^q is taken by quit in Form."),
         ({"quit": ["F4"]}, "F4 is taken by next section in Form."),

@@ -119,7 +119,7 @@ def test_network_users_have_commands_to_detach_them() -> None:
         "web": ("docker service update --network-rm app web", "1 task restarts"),
         "adminer": ("docker network disconnect app adminer", "it keeps running"),
         "report": ("docker network disconnect app report", "it stays stopped, and loses this network"),
-        "ghost": ("docker network disconnect --force app ghost", "safe: its container is gone"),
+        "ghost": ("docker network disconnect --force app ghost", "safe to remove: its container is gone"),
     }
     # THEN the lost connections are listed
     assert lost_connections(app, snapshot) == ("db reaches web over this network only.",)

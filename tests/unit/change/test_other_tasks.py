@@ -95,7 +95,7 @@ def test_pending_task_competes_for_freed_capacity() -> None:
     effects = with_capacity(list(tasks.updated(db, db, update, snapshot)), db, snapshot)
     (text,) = warnings(effects)
     assert text.startswith(
-        "A new task of db may not be schedulable (a pending task of batch may take the free resources first)"
+        "A new task of db may not be schedulable (a pending task of batch may take the free CPU or memory first)"
     )
     assert _actions(_after(snapshot, *effects)) == {(Action.START, "batch")}
 

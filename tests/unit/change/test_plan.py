@@ -74,7 +74,7 @@ def test_rollback_of_a_rollback_has_a_caution(state) -> None:
     # WHEN it is to be rolled back once more
     change_plan = planned("service rollback web", snapshot)
     # THEN the plan warns that this reapplies the reverted change, and Cancel is the default
-    assert "web is already rolled back: this reapplies the reverted change." in change_plan.cautions
+    assert "web was already rolled back; a second rollback undoes the first." in change_plan.cautions
     assert change_plan.risk_level is RiskLevel.LOSES
 
 

@@ -128,7 +128,7 @@ def service_with(line: str) -> ComposeFile:
 )
 def test_a_dollar_in_a_secret_is_reported_by_its_key(line: str, key: str) -> None:
     assert list(variable_warnings(service_with(line), {})) == [
-        f"Line 4: a $ in {key} starts a variable that is not set, and becomes empty; "
+        f"Line 4: a $ in {key} starts an unset variable, so part of the value is dropped; "
         "write $$ for a literal $, even inside quotes."
     ]
 

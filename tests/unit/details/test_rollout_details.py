@@ -102,7 +102,7 @@ def test_header_summarizes_the_rollout() -> None:
     assert "◐ updating      shop/api:1 → shop/api:2" in text
     assert ", 43 s      about 2 min 9 s left" in text
     assert "1 of 4 on the new image" in text
-    assert "1 failure of 1 allowed before rollback" in text
+    assert "1 failure (limit 1, then rollback)" in text
     assert "1 ✓ new    2 ◐ retry  3 ○ old    4 ○ old" in text
     assert REJECTED in text
 
@@ -121,8 +121,8 @@ def test_rollback_shows_abandoned_image_and_error() -> None:
     [
         ("pause", 0.0, 0, "the first failure pauses the update"),
         ("rollback", 0.0, 0, "the first failure triggers a rollback"),
-        ("rollback", 0.5, 0, "no failure of 2 allowed before rollback"),
-        ("pause", 0.5, 1, "1 failure of 2 allowed before pause"),
+        ("rollback", 0.5, 0, "0 failures (limit 2, then rollback)"),
+        ("pause", 0.5, 1, "1 failure (limit 2, then pause)"),
         ("continue", 0.0, 0, "continues on failure"),
         ("continue", 0.0, 1, "1 failure; continues on failure"),
     ],

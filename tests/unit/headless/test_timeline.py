@@ -40,7 +40,7 @@ def test_text_has_the_evidence_only_on_request(run: Run) -> None:
     short, long = run("observe")[1], run("observe", "--evidence")[1]
 
     assert "was rolled back" in short
-    assert "Not known:" in short
+    assert "Missing data:" in short
     assert "task history: observe_grafana.1" in long
     assert "task history: observe_grafana.1" not in short
 
@@ -50,7 +50,7 @@ def test_each_hint_follows_its_gaps_once(capfd: pytest.CaptureFixture[str]) -> N
     gaps = (replace(events, source="logs", hint=""), events, unreached, replace(events, source="tasks"))
     print_text(replace(NIGHT, incidents=(), gaps=gaps), {}, plain.Style(), evidence=False)
 
-    lines = capfd.readouterr().out.partition("Not known:\n")[2].splitlines()
+    lines = capfd.readouterr().out.partition("Missing data:\n")[2].splitlines()
     assert [line.split()[0] for line in lines] == ["events", "tasks", "Record.", "node", "Start", "logs"]
 
 

@@ -82,7 +82,7 @@ def test_problem_is_shown_with_its_fix() -> None:
 def test_running_join_shows_its_steps() -> None:
     text = page(row(progress=JoinProgress("worker", done=("connect", "token"), started_at=NOW)))
     assert "✓ connect" in text
-    assert "◐ join sent" in text
+    assert "◐ send join" in text
     assert "○ ready" in text
 
 

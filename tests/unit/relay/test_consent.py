@@ -202,7 +202,7 @@ async def test_no_image_is_pulled_that_the_dialog_did_not_name():
 
         w.relay_service._plan = plan
         w.relay_service.start([told])
-        with pytest.raises(BackendError, match=r"would have to pull an image \(other:latest\)"):
+        with pytest.raises(BackendError, match=r"needs an image pull that you have not approved \(other:latest\)"):
             await w.cluster.engine_at(id)
         assert w.started == []
 
@@ -231,7 +231,9 @@ def test_consent_survives_a_reboot_and_a_second_yes_but_does_not_widen():
     assert image(RelayPlan("later", "small:1", may_pull=True)) == "small:1"
     assert image(RelayPlan("later", "other:1", may_pull=True)) == ""
     consent = consent.adding([RelayPlan("tagged", "web:1", may_pull=True)], [])
-    assert image(RelayPlan("tagged", problem="has no image for the relay")) == "web:1"  # its service was removed
+    assert (
+        image(RelayPlan("tagged", problem="has no known image to run the relay task from")) == "web:1"
+    )  # its service was removed
     consent = consent.adding([RelayPlan("b", "x@sha256:1")], ["a", "b", "c", "later"])
     assert [consent.covers(id) for id in ("a", "b", "c", "later")] == [True, True, False, True]
 

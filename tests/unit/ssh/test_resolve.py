@@ -226,7 +226,7 @@ async def test_a_jump_host_too_is_tried_through_the_manager(tmp_path: Path, prog
     (fact,) = (f for f in resolution.targets[1].facts if f.field == "jump")
     assert "manager" in fact.value
     assert "gate" in fact.overridden
-    assert fact.source == "the manager's SSH login"
+    assert fact.source == "your login to the manager"
     # AND a jump by the manager itself is not doubled, a mapped one counts as well, and none where that is forbidden
     assert [t.via for t in (await target_resolver.node("worker-2", via=via)).targets] == ["manager"]
     target_resolver.mappings = {"worker-3": NodeMapping(host="10.0.0.3", jump="gate"), "worker-4": NodeMapping(jump="")}

@@ -109,8 +109,8 @@ def test_a_link_starts_and_ends_once_whatever_routes_it_tries(steps: str) -> Non
     first, *between, last = (event_text(one, snapshot) for one in log)
     assert (first, last) == ("relay service to w1 started by ops", "relay service to w1 ended (started by ops)")
     assert sorted(between) == [
-        "relay service to w1: extra instance created",
-        "relay service to w1: unused instance removed",
+        "relay service to w1: additional service created",
+        "relay service to w1: unused service removed",
     ]
 
 
@@ -173,7 +173,7 @@ def test_a_survey_does_not_offer_the_link_for_pruning() -> None:
 def test_plans_allow_for_the_link() -> None:
     snapshot = linked()
     assert free_subnets(used_subnets(snapshot), [("10.0.0.0/8", 24)], 1) == ("10.0.4.0/24",)
-    fact = ("relay", "dnet-tui loses access to w1: its relay task stops")
+    fact = ("relay", "dnet-tui loses access to w1: the task it connects through stops")
     assert fact in drain([snapshot.nodes["w1"]], snapshot).facts()
     assert "relay" not in dict(drain([snapshot.nodes["w2"]], snapshot).facts())
     assert all(effect.kind != "container" for effect in swarm.left([{"Id": "c1", "Labels": LABELS}], snapshot))

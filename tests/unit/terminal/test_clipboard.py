@@ -35,8 +35,8 @@ def test_tmux_gets_its_own_wrapping() -> None:
     [
         ("xterm-256color 256,clipboard,title", "copied the name"),
         ("linux 256,title", "copied the name to the tmux buffer only; paste with tmux paste-buffer"),
-        ("tmux-256color 256,clipboard", "copied the name if outer tmux has set-clipboard on"),
-        ("", "copied the name if set-clipboard is on (tmux < 3.2)"),
+        ("tmux-256color 256,clipboard", "copied the name, unless an outer tmux blocked it (needs set-clipboard on)"),
+        ("", "copied the name, unless tmux < 3.2 blocked it (needs set-clipboard on)"),
     ],
 )
 async def test_tmux_receives_the_text_and_its_client_sets_the_message(
