@@ -143,9 +143,9 @@ class Logins(LinkProvider, Protocol):
         """
 
     def set_primary(self, link: NodeLink) -> None:
-        """Makes a manager the SSH jump host for new connections. ``link`` is the connection to that manager.
+        """Routes new SSH connections to the other nodes through the manager that ``link`` connects to.
 
-        Called after dnet-tui has failed over to another manager.
+        Called after a failover, when dnet-tui starts to query that manager.
         """
 
     def host_link(self, text: str) -> NodeLink:

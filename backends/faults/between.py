@@ -125,7 +125,7 @@ def with_mtu_fix(
     differ and the smallest is too small for the dropped packets.
 
     Otherwise the fix replaces the overlay network with a copy whose MTU is the size that got through. If ``network`` is
-    ``None``, there is no such fix.
+    ``None``, only the preferred fix is possible.
     """
     links = {id: link for id in nodes if (link := view.uplink(id))}
     least = min(links, key=lambda id: links[id].mtu, default=None)

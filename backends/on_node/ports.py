@@ -1,4 +1,7 @@
-"""Tests TCP and UDP ports. This needs no privileges, so it also runs on a machine that is about to join the swarm."""
+"""A script that dnet-tui runs on a remote machine to test TCP and UDP ports.
+
+It needs neither root nor Docker, so it also works on a machine that has not joined the swarm yet.
+"""
 
 import contextlib
 import errno

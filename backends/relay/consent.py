@@ -14,9 +14,9 @@ from backends.model import Node
 
 @dataclass(frozen=True, slots=True)
 class Consent:
-    """The nodes and images that the user has approved for the relay service, which reaches nodes without SSH.
+    """The nodes on which the user allows dnet-tui's relay service to run, and the images that it may use there.
 
-    ``Consent()`` without arguments approves nothing.
+    ``Consent()`` without arguments allows nothing.
     """
 
     automatic: bool = False

@@ -1,4 +1,7 @@
-"""Looks up times in a recording of a cluster's history, which may have gaps. Does no I/O."""
+"""Parses the time that the user wants to replay, and checks it against the periods that a recording covers.
+
+A recording has gaps where the recorder was not running. This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -154,10 +154,11 @@ def _is_attached(container: Container, network: Network) -> bool:
 
 
 def covering_subnet(pair: Pair, address: str) -> NetworkFault | None:
-    """Reports a problem if a Docker network's subnet hides the external IP address ``address``.
+    """Reports a problem if the external IP address ``address`` lies in the subnet of one of the source container's
+    networks.
 
-    ``pair`` holds the source and destination of the connection being diagnosed. If the source container is attached to
-    such a network, its packets to ``address`` stay on that network and never arrive.
+    The container's packets to that address would never leave the Docker network. ``pair`` holds the source and
+    destination of the connection being diagnosed.
     """
     for network in _networks(pair, pair.a):
         is_gateway = any(config.gateway == address for config in network.ipam.configs)

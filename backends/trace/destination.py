@@ -319,7 +319,7 @@ def _without_virtual_ips(end: TraceEnd) -> TraceEnd:
 
 
 def _only_on(end: TraceEnd, network_id: str) -> TraceEnd:
-    """Returns a copy of a destination that has only its addresses on one network.
+    """Returns a copy of the trace destination ``end``, keeping only its IP addresses on the network ``network_id``.
 
     If the destination is not on that network, it is returned unchanged.
     """

@@ -54,7 +54,7 @@ class SuspectPath:
 def _connections(evidence: Evidence) -> Iterator[tuple[TraceEndpoint, str, TraceEndpoint | None]]:
     """Yields (source, destination address, destination container or node) for each tested connection.
 
-    Virtual IPs and external hosts come last, with ``None`` as the third item.
+    Connections to virtual IPs and external hosts are yielded after the others. Their third item is ``None``.
     """
     sources, direct = evidence.source.endpoints[:MAX_REPLICAS], set()
     for a in sources:
@@ -152,10 +152,11 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
 
 
 def relays(routes: KnownRoutes, fate: PacketFate) -> tuple[str, ...]:
-    """Returns the IDs of other swarm nodes that may have routed a test packet after the last node that captured it.
+    """Returns the IDs of the swarm nodes that may be a test packet's next router, after the last node that captured the
+    packet.
 
-    A node qualifies if it has the packet's next-hop address. It also qualifies if that address is in the subnet of one
-    of its bridges for virtual machines, such as ``virbr0``.
+    A node qualifies if it owns the next-hop IP address. A node also qualifies if it may host a virtual machine with
+    that address, because the address is in the subnet of a bridge such as ``virbr0``.
     """
 
     def is_relay(link: HostInterface) -> bool:

@@ -130,7 +130,10 @@ class Tester:
         return replace(endpoint, addresses={id: one or local for id, one in addresses.items() if one or local})
 
     def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:
-        """Returns extra nodes to check for duplicate IP addresses: those that run tasks on ``networks``."""
+        """Returns the IDs of the nodes, other than ``nodes``, that run tasks on ``networks``.
+
+        Those nodes are also checked for duplicate IP addresses.
+        """
         index, snapshot = relations(self._cluster.snapshot), self._cluster.snapshot
         common = [id for id in networks if (one := snapshot.networks.get(id)) is not None and not one.ingress]
         node_ids = {task.node_id for id in common for task in index.tasks_in(id) if task.state == "running"}

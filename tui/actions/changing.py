@@ -170,7 +170,11 @@ def rollback(context: ActionContext) -> ChangeLines:
 
 
 def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
-    """Builds ``docker service COMMAND NAME`` for the service that the user named, or for each selected one."""
+    """Builds the command line ``docker service <command> <name>`` for the named service, or else for each selected
+    service.
+
+    ``verb`` is what the user typed at the ``:`` prompt. It is used only in error messages.
+    """
     if len(names) > 1:
         raise ValueError(f":{verb} takes one name.")
     rows = () if names else _services(context, verb)

@@ -319,8 +319,8 @@ class NodeReach:
     async def _outcome(self, node_ids: Sequence[str], *, or_question: bool = False) -> bool:
         """Waits until the connection attempts that were just started to these nodes have succeeded or failed.
 
-        If ``or_question`` is true, the wait also ends when the user has to answer an SSH prompt for one of the nodes.
-        Returns ``True`` only in that case.
+        If ``or_question`` is true, the wait also ends when an SSH prompt for one of the nodes needs the user's answer.
+        Returns whether such a prompt ended the wait.
         """
 
         def asks(ctx: RenderContext) -> bool:

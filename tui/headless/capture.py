@@ -1,4 +1,4 @@
-"""``capture``: prints container packets one per line, or writes them to a file for tcpdump and Wireshark."""
+"""``dnet-tui capture``: prints a container's packets, or writes them to a file for tcpdump and Wireshark."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``cp``: copies files between this machine and a container on any node."""
+"""``dnet-tui cp``: copies files between this machine and a container on any node."""
 
 from __future__ import annotations
 

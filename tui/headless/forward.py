@@ -1,4 +1,4 @@
-"""``forward``: forwards container ports to this machine until ctrl-c."""
+"""``dnet-tui forward``: forwards container ports to this machine until ctrl-c."""
 
 from __future__ import annotations
 

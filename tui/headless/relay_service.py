@@ -96,14 +96,12 @@ async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
 
 
 async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bool:
-    """Returns whether dnet-tui's temporary relay service may start, given that each start must be logged in the
-    journal.
+    """Checks that the start of the relay service can be recorded in the journal, dnet-tui's log of changes.
 
-    The journal is dnet-tui's log of changes. The result is ``True`` if the journal is writable, or if the user agrees
-    to continue without it.
+    Returns ``True`` if the journal is writable or ``--without-journal`` was given.
 
-    In all other cases the service must not start. If the user asked for it with ``--via-swarm`` (``requested`` is
-    true), raises ``BackendError``. Without that option, prints a message and returns ``False``.
+    Otherwise, if the user passed ``--via-swarm`` (``requested``), asks whether to start anyway, and raises
+    ``BackendError`` unless the user agrees. Without that flag, prints a message and returns ``False``.
     """
     problem = journal_problem(path)
     if not problem or args.without_journal:

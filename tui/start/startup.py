@@ -66,7 +66,9 @@ class Startup:
         """
 
     def load(self) -> None:
-        """Imports the app's modules in stages, and paints the first screen as soon as its data is available."""
+        """Imports the app's modules one at a time. Between two imports, draws the first screen if Docker has responded
+        by then.
+        """
         prepare(self.choice, os.environ)
         due = self.requests if page_id(self.start) in ("list", "overview") and self.start.view != "events" else None
         due = None if self._options.at else due  # the live state is not what the user asked for

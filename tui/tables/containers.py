@@ -1,4 +1,4 @@
-"""The list of containers on all connected nodes."""
+"""Defines the table that lists the containers on all connected nodes."""
 
 from __future__ import annotations
 

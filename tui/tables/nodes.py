@@ -1,4 +1,4 @@
-"""The list of nodes."""
+"""Defines the table that lists the nodes."""
 
 from __future__ import annotations
 

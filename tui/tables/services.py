@@ -1,4 +1,4 @@
-"""The list of services."""
+"""Defines the table that lists the services."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The list of stacks."""
+"""Defines the table that lists the stacks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Error types for command lines and forms."""
+"""Errors for invalid docker commands, whether the user typed them or filled in a form."""
 
 from __future__ import annotations
 

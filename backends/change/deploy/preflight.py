@@ -60,7 +60,7 @@ class _PlannedService:
 
     @property
     def sizes(self) -> set[str]:
-        """The names of the resources that can limit where the service runs.
+        """The names of the resources that a node must have enough of to run the service.
 
         These are ``cpu``, ``memory`` and any generic resources that the service reserves, such as GPUs.
         """

@@ -52,9 +52,9 @@ def operator() -> str:
 
 
 def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
-    """Returns the name of each secret and config that the service specs of a Compose file mount.
+    """Returns a dict of the secrets and configs that are mounted by the services of a Compose file.
 
-    Each key consists of the service, the object type and the mount path. An example is ``{"shop_db secret
+    It maps the service, the object type and the mount path to the object's name. An example is ``{"shop_db secret
     /run/secrets/password": "shop_password"}``.
 
     Do not pass the specs of the running services: someone may have rotated their secrets by hand.

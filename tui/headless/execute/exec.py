@@ -1,4 +1,4 @@
-"""``exec``: runs a command in a container, passing through its I/O and exit code."""
+"""``dnet-tui exec``: runs a command in a container, passing through its I/O and exit code."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``exec --all``: runs a command in all replicas of a service; identical output is shown once."""
+"""``dnet-tui exec --all``: runs a command in all replicas of a service; identical output is shown once."""
 
 from __future__ import annotations
 
