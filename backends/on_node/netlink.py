@@ -137,9 +137,10 @@ def links(*, details: bool = False) -> "list[dict[str, Any]]":
 
 
 def route_to(address: str, selectors: "dict[int, bytes] | None" = None) -> "dict[str, Any]":
-    """Returns the route to ``address`` as a ``responses.KernelRoute`` or ``RouteLookup`` dict, like ``ip route get``.
+    """Looks up the route to ``address``, like ``ip route get``.
 
-    ``selectors`` are further attributes of the request, such as the source address.
+    ``selectors`` are further attributes of the request, such as the source address. The result can be decoded as either
+    ``responses.KernelRoute`` or ``RouteLookup``.
     """
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     packed, selectors = socket.inet_pton(family, address), selectors or {}

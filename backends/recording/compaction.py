@@ -18,9 +18,9 @@ _THIN_AT_ONCE = 6
 
 
 def merge_fresh(database: Database) -> None:
-    """Merges the recently written database rows of each data type into larger rows.
+    """Merges the small chunks of data that were recorded recently into larger chunks, separately for each data type.
 
-    Small rows compress badly and are slow to read.
+    Each chunk is one database row. Small chunks compress badly and are slow to read.
     """
     with database.transaction():
         streams = database.query("SELECT DISTINCT stream FROM chunks WHERE level = ?", int(Level.FRESH))

@@ -336,10 +336,9 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns the words that say that a node satisfies a service's placement constraints.
+    """Returns the "has it" part of a message such as "6 nodes lack label disk=ssd; worker-5 has it and is down".
 
-    The words follow a sentence about the nodes that do not satisfy them. An example is "has it" in "6 nodes lack label
-    disk=ssd; worker-5 has it and is down".
+    The phrase says that the node satisfies the service's placement constraints.
     """
     if not constraints:
         return ""

@@ -145,7 +145,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
             "worker-3: still trying SSH",
             "with root rights on worker-1 and worker-2 and on nodes that join or become available later",
             "bypasses their SSH access controls and login logs",
-            "Metrics and network tests may run temporary helper containers as root on any node.",
+            "Metrics and network tests may run root helper containers on any node.",
             "Pulls nothing.",
             "Log in with ssh -A.",
             "dnet-tui -H ssh://",
@@ -242,7 +242,7 @@ async def test_300_nodes_leave_the_consent_on_screen_and_can_all_be_read() -> No
     async with fake.running() as pilot:
         await pilot.press("A")
         text = await fake.shows(pilot, f"{TITLE} 300 nodes", CONSENT)
-        assert "May pull web:1 on worker-2; new containers with that tag may then use a newer image." in text
+        assert "May pull web:1 on worker-2; the tag may then mean a newer image." in text
         assert "worker-3: is drained. Make it active." in text
         await pilot.press("end")
         await fake.shows(pilot, "worker-99")

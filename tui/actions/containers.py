@@ -78,9 +78,8 @@ def _top_preview(context: ActionContext) -> str:
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
     """Returns a function that builds a command such as ``docker stop`` for the selected containers.
 
-    ``verb`` is the docker subcommand. The argument ``other`` is an optional alternative subcommand. The alternative is
-    used if no container's state is in the set ``states``. For example, ``stop`` becomes ``start`` if no container is
-    running.
+    The docker subcommand is ``verb``. If ``other`` is given and no selected container is in one of ``states``, the
+    subcommand is ``other`` instead. For example, ``stop`` becomes ``start`` if no container is running.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

@@ -134,7 +134,7 @@ class NodeReach:
             await self._settle()
             node_ids = blocked_nodes(self._workspace.render_context())
             if not node_ids:
-                self._workspace.hint("no node is blocked by an SSH failure")
+                self._workspace.hint("SSH has not failed for any node")
             elif await self._resolve(node_ids, optional=False, host=False):
                 live = [node_id for node_id in node_ids if is_connected(self._cluster.snapshot, node_id)]
                 if live:

@@ -131,14 +131,14 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
     snapshot = sheet.ctx.snapshot
     names = sorted(snapshot.node_name(plan.node_id) for plan in choices.servable)
     sheet.text(
-        "Starts dnet-tui's relay service ",
+        "Starts a relay service ",
         ("with root rights", "warn bold"),
-        f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a relay container on ",
+        f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a container on ",
         f"{snapshot.node_name(snapshot.node_id)}. This ",
         ("bypasses their SSH access controls and login logs", "warn bold"),
         ". It stops when you quit, ",
         "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
-        " Metrics and network tests may run temporary helper containers as root ",
+        " Metrics and network tests may run root helper containers ",
         "on any node." if choices.helpers else "on those nodes.",
         indent=3,
     )
@@ -147,12 +147,10 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
         sheet.text(("Pulls nothing now." if later else "Pulls nothing.", "strong bold"), later, indent=3)
         return
     (image, where), *others = pulls.items()
-    text = f" {image} on {listing(where, _NAMES)}; new containers with that tag may then use a newer image."
+    text = f" {image} on {listing(where, _NAMES)}; the tag may then mean a newer image."
     if others:
         count = plural(sum(map(len, pulls.values())), "node")
-        text = (
-            f" {len(pulls)} images on {count} (listed below); new containers with those tags may then use newer images."
-        )
+        text = f" {len(pulls)} images on {count} (listed below); their tags may then mean newer images."
     sheet.text(("May pull", "warn bold"), text, later, indent=3)
 
 

@@ -315,7 +315,7 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
         if items:
             rows.append(one_row(label, *on_rows(items, cells - 10, 1), cells=cells))
     return tuple(rows) or (
-        line(("All services that others name in their environment have received traffic.", "muted")),
+        line(("Each service named in another's environment variables has received traffic.", "muted")),
     )
 
 

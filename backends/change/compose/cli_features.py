@@ -13,7 +13,7 @@ from backends.change.stack.relay import docker_cli
 
 @dataclass(frozen=True, slots=True)
 class StackFeature:
-    """The minimum docker CLI, Engine API and file format versions for a key in a ``docker stack deploy`` file."""
+    """The oldest versions of the docker CLI, Engine API and Compose file format that support a given Compose option."""
 
     cli: str
     api: str = ""

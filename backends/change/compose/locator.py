@@ -123,7 +123,8 @@ def _words(value: Any) -> Iterator[str]:
 
 
 def _similarity(place: Written, wanted: set[str]) -> float:
-    """Scores how well a list entry in a Compose file matches the words in ``wanted``.
+    """Scores how likely a list entry in a Compose file is to be the source of a value. ``wanted`` holds the value's
+    words.
 
     Each word of the entry that is in ``wanted`` adds 1, and each other word subtracts 0.01.
     """

@@ -310,7 +310,7 @@ def _rolled(
         # Not certain: if this update changes nothing, an earlier, stalled update keeps all of the replica's tasks.
         effect = replace(_effect(Action.STOP, other, service, snapshot, delayed=True), certain=False)
         stranded = other.state == "running" and survivor.state == "pending"
-        yield replace(effect, action=Action.EVICT, note="one is already pending") if stranded else effect
+        yield replace(effect, action=Action.EVICT, note="its replacement is already pending") if stranded else effect
     if not clean:
         yield from _replaced(slot, survivor, service, snapshot, moves=bool(survivor.node_id) and not fits[survivor.id])
     elif dirty[survivor.id] is None:

@@ -147,7 +147,7 @@ async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironme
 
 
 async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker swarm unlock-key``, which changes nothing unless ``--rotate`` is given."""
+    """Records the API requests for ``docker swarm unlock-key``, which changes nothing unless ``--rotate`` is given."""
     if not request.options.flag("rotate"):
         await recorder.get("/swarm/unlockkey")
         return
