@@ -1,7 +1,7 @@
 """Prompts for the user: passphrases, passwords, codes, and whether to trust a host key.
 
-There is one prompt per key or host, however many connections wait for it. Answers are cached in memory until quit, so
-that nodes reconnect without prompting; they are never logged or written to disk.
+There is one prompt per key or host, however many connections wait for it. Correct passphrases and passwords are cached
+in memory until quit, so that nodes reconnect without prompting. They are never logged or written to disk.
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ class Question:
     problem: str = ""
     """Why the user is being prompted, or prompted again, e.g. ``Wrong passphrase for this key.``"""
     fingerprint: str = ""
-    """``SHA256:…`` of the host key."""
+    """``SHA256:…`` of the host key, or of the user's key in a passphrase prompt."""
     algorithm: str = ""
-    """Host key algorithm, e.g. ``ssh-ed25519``."""
+    """The algorithm of that key, e.g. ``ssh-ed25519``."""
     server: str = ""
     """Server's software version: ``SSH-2.0-OpenSSH_9.2p1``."""
     files: tuple[str, ...] = ()

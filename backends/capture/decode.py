@@ -57,7 +57,10 @@ def _address(data: bytes) -> str:
 
 
 def parse_headers(data: bytes) -> PacketHeaders | None:
-    """Parses a captured packet's IP and TCP or UDP headers; ``None`` if it is truncated or not an IP packet."""
+    """Parses a captured packet's IP and TCP or UDP headers.
+
+    Returns ``None`` if it is not an IP packet, or if it is cut off before the end of the IP header or the ports.
+    """
     try:
         if data[0] >> 4 == 4:
             size, ident, fragment, _, number = unpack_from("!HHHBB", data, 2)

@@ -154,7 +154,8 @@ async def _overlays(
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
     """Sends pings between nodes over overlay networks. Returns the results by (source node, target node, network).
 
-    ``pairs`` lists pairs of node IDs. These nodes exchange pings of additional sizes, to measure the path MTU.
+    ``pairs`` lists pairs of node IDs. Each of these nodes also sends smaller pings to all its targets, to measure the
+    path MTU.
     """
 
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:

@@ -425,7 +425,7 @@ def _http_get(namespace: FakeNamespace, request: Obj) -> Obj:
 
 
 def _http_watch(namespace: FakeNamespace, request: Obj) -> Obj:
-    """Simulates watching a proxy container's outgoing connections while a test HTTP request passes through the proxy.
+    """Simulates watching a proxy container's outgoing connections while a test HTTPS request passes through it.
 
     The result describes the backend connection that the proxy would open for the request's host name. The simulation
     does not wait for the request.

@@ -193,9 +193,9 @@ class _PairingBuilder:
             self._result.accepted += 1
 
     def _network(self, member: Member, address: str) -> str:
-        """Returns the name of the Docker network on which a container has the IP ``address``, or ``""`` if unknown.
+        """Returns the name of the Docker network on which the container ``member`` has the IP ``address``.
 
-        ``member`` is the container.
+        If that is unknown, returns ``docker_gwbridge`` for a task's container and ``""`` for any other.
         """
         network = self._owners.owner(member.node_id, address).network
         # If the network is unknown and the container is a task, assume docker_gwbridge, a task's only local network.

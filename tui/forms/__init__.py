@@ -14,6 +14,9 @@ This package does not use Textual; ``tui.screens.form.page`` displays the forms.
 
 4. Run ``python -m tui.actions.docs`` and ``pytest tests/hygiene/test_forms.py``.
 
+To customize a field, give its flag a ``FieldSpec`` in ``FormSpec.fields``. To add a field that has no docker flag,
+declare a ``Flag`` for it in ``ExtraFields``, as ``swarm/node.py`` does.
+
 A form that is not a docker command, such as ``ssh.py``, has no ``FormSpec.command`` and is not registered. Its own page
 draws it with ``draw.field_rows``, and acts on its values.
 """

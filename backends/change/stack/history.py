@@ -54,8 +54,8 @@ def operator() -> str:
 def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
     """Returns a dict of the secrets and configs that are mounted by the services of a Compose file.
 
-    Each key is the string ``"SERVICE TYPE MOUNT_PATH"``, and its value is the object's name. An example is ``{"shop_db secret
-    /run/secrets/password": "shop_password"}``.
+    Each key is the string ``"SERVICE TYPE MOUNT_PATH"``, and its value is the object's name. An example is ``{"shop_db
+    secret /run/secrets/password": "shop_password"}``.
 
     Do not pass the specs of the running services: someone may have rotated their secrets by hand.
     """

@@ -1,4 +1,4 @@
-"""The simulated engine's GET handlers for swarm objects. They work only on a manager."""
+"""The simulated engine's GET handlers for swarm objects and image digests. Most of them work only on a manager."""
 
 from __future__ import annotations
 

@@ -66,7 +66,8 @@ class FlowUi(WaitingUi, TerminalUi, Protocol):
 class ChangeCallbacks:
     """Callbacks that notify a form or dialog of what happened to the docker command that it submitted.
 
-    At most one of them is called, and only once. The exception is that ``ended`` can follow ``done``.
+    At most one of them is called per attempt, except that ``ended`` can follow ``done``. A retry after an error in a
+    file uses the same callbacks.
     """
 
     refused: Callable[[str, str, str], None] | None = None
