@@ -264,8 +264,8 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     below = field.spec.below(form.view) if (roomy or active) and not findings else None
     if below is not None:
         rows.append(line((" " * (2 + size.label), ""), cut_line(below, size.value + 2 + size.hint)))
-    if active and form.frozen:
-        rows += _text(size, form.frozen, "muted", 2)
+    if active and form.read_only_reason:
+        rows += _text(size, form.read_only_reason, "muted", 2)
     if active and form.shows_help:
         rows += help_rows(form, field, size.cells, indent=2 + size.label)
     return rows

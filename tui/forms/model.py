@@ -305,7 +305,7 @@ class Form:
         return fields[self.at] if self.at < len(fields) else None
 
     @property
-    def frozen(self) -> str:
+    def read_only_reason(self) -> str:
         """The reason the focused field is read-only; empty if it is editable."""
         field = self.field
         return field.spec.read_only_reason if field is not None else ""
@@ -439,7 +439,7 @@ class Form:
     def type(self, edit: LineEdit, *, open_list: bool = True) -> None:
         """Applies an edit to the focused field's text."""
         field = self.field
-        if field is None or self.frozen or (len(edit.text) > MAX_FIELD_LENGTH and not field.spec.lines):
+        if field is None or self.read_only_reason or (len(edit.text) > MAX_FIELD_LENGTH and not field.spec.lines):
             return
         moved_only = edit.text == self.edit.text
         self.edit = edit
@@ -463,7 +463,7 @@ class Form:
     def paste(self, text: str) -> None:
         """Pastes ``text`` into the field that has the cursor. In a list field, each line becomes one item."""
         field = self.field
-        if field is None or field.input_type in (InputType.SWITCH, InputType.CHOICE) or self.frozen:
+        if field is None or field.input_type in (InputType.SWITCH, InputType.CHOICE) or self.read_only_reason:
             return
         rows = [row for row in text.replace("\r\n", "\n").replace("\r", "\n").split("\n") if row.strip()]
         if field.input_type is InputType.LIST and len(rows) > 1:
@@ -486,7 +486,7 @@ class Form:
 
     def list_all(self) -> bool:
         """Opens the current field's suggestions, even if nothing is typed. Returns ``False`` if there are none."""
-        if not self.frozen:
+        if not self.read_only_reason:
             self._open_list(even_empty=True)
         return self.suggestions is not None
 
@@ -594,7 +594,7 @@ class Form:
         with it is picked instead.
         """
         field = self.field
-        if field is None or self.frozen:
+        if field is None or self.read_only_reason:
             return
         now = self._raw.get(field.name, ("",))[0]
         if field.input_type is InputType.SWITCH:

@@ -71,7 +71,7 @@ class Page(PlannedWidget):
         self.location = location
         self.when_mounted: Callable[[Page], None] = lambda _: None
         self._tab_name = ""
-        self._acts: dict[str, Callable[[], object]] = {}
+        self._page_actions: dict[str, Callable[[], object]] = {}
 
     def on_mount(self) -> None:
         """Marks the page as ready to be shown, and calls the ``when_mounted`` callback.
@@ -242,7 +242,7 @@ class Page(PlannedWidget):
     @property
     def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         """The page's handlers by action name. For example, ``clear-marks`` unmarks all rows of a list."""
-        return self._acts
+        return self._page_actions
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         """Runs the action called ``name``. Returns ``False`` if the page has no such action.

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
-from backends.change.stack.relay import docker_cli
+from backends.change.stack.intercept import docker_cli
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.compile import OTHER_CONTENT, placeholder_id
 from backends.change.stack.history import removal
-from backends.change.stack.relay import CliRequest
+from backends.change.stack.intercept import CliRequest
 from backends.change.stack.revisions import Revision, StackState, list_objects, reference_key, references
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import STACK_LABEL

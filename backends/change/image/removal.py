@@ -183,7 +183,7 @@ class ImageStore:
         if not name:
             reason = self._in_use(image_id, self._force) or self.describe_children(image_id)
             if reason or not (single or self._force):
-                return reason or self._has_several_names(image_id)
+                return reason or self._several_names_error(image_id)
             self._untag(image_id, names)
         else:
             if single and not self._force and (reason := self._in_use(image_id)):
@@ -218,7 +218,7 @@ class ImageStore:
         if reason := self._in_use(image_id, self._force):
             return reason
         if len(same) < len(names) and not self._force:
-            return self._has_several_names(image_id)
+            return self._several_names_error(image_id)
         count = len(names)
         self._untag(image_id, names)
         if count == 1 and name and not self._force and (reason := self.describe_children(image_id)):
@@ -266,7 +266,7 @@ class ImageStore:
         built_on_it = (self._images[id] for id in self.names if image_id in self._images[id].ancestors)
         return f"is the base of {listing([image.name for image in built_on_it]) or 'other images'}"
 
-    def _has_several_names(self, image_id: str) -> str:
+    def _several_names_error(self, image_id: str) -> str:
         return f"has multiple references: {listing(self.names[image_id])}"
 
     def _untag(self, image_id: str, names: Iterable[str]) -> None:

@@ -29,10 +29,10 @@ from backends.change.service.check import taken_ports
 from backends.change.spec import Spec, as_object, nested, replicas
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
+from backends.change.stack.intercept import CliRequest, docker_cli, run_docker
 from backends.change.stack.last_deploy import LastDeploy, deploy_record, load_deploy, save_deploy
 from backends.change.stack.limits import check_referenced_files, checked_file
 from backends.change.stack.reconcile import reconciled_spec
-from backends.change.stack.relay import CliRequest, docker_cli, run_docker
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import StackState, read_revisions, read_stack
 from backends.change.stack.stopping import is_job

@@ -132,7 +132,7 @@ def test_immutable_fields_are_read_only(name: str) -> None:
     keys(form, "space", "right", "ctrl+u")
     # THEN the value is unchanged, and the form has the reason
     assert form.values == before
-    assert form.frozen
+    assert form.read_only_reason
 
 
 def test_pasted_update_fills_the_form() -> None:

@@ -56,7 +56,7 @@ class AlarmsPage(ListPage):
         self.rules_rule = TitleRule(id="rules-rule")
         self.rules = LinesView(id="rules", margin=2)
         self._seen: object = None
-        self._acts |= {
+        self._page_actions |= {
             "alarm-mute": self._mute,
             "alarm-mute-all": self._mute_all,
             "alarm-try": lambda: self.ui.alarms.send_test(),

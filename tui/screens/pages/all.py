@@ -47,7 +47,11 @@ class AllPage(FactsPage):
         self._missing: tuple[str, ...] = ()
         self._run_task: asyncio.Task[None] | None = None
         self._differing = False
-        self._acts |= {"all-again": self._run, "all-edit": self._edit_command, "all-differing": self._toggle_differing}
+        self._page_actions |= {
+            "all-again": self._run,
+            "all-edit": self._edit_command,
+            "all-differing": self._toggle_differing,
+        }
 
     # Called by the screen
 

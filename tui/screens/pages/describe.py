@@ -36,7 +36,7 @@ class DescribePage(InspectPage):
     def __init__(self, location: Location) -> None:
         super().__init__(location)
         self._command = CommandReader(self, self._show)
-        self._acts["copy-with-secrets"] = lambda: copy_command(self.ui, self.location.scope[-1], secrets=True)
+        self._page_actions["copy-with-secrets"] = lambda: copy_command(self.ui, self.location.scope[-1], secrets=True)
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         self._command.invalidate()

@@ -18,7 +18,7 @@ class DiskPage(ListPage):
     def __init__(self, location: Location) -> None:
         super().__init__(location, disk_table(lambda: self._uses))
         self._uses: tuple[DiskUse, ...] | None = None
-        self._acts["disk-again"] = self._start_measuring
+        self._page_actions["disk-again"] = self._start_measuring
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)

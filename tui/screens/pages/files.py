@@ -63,7 +63,7 @@ class FilesPage(ListPage):
         self._content: tuple[str, FileContent | str] | None = None
         self._list_task = TaskSlot()
         self._preview_task = TaskSlot()
-        self._acts |= {
+        self._page_actions |= {
             "files-open": self._open_row,
             "files-up": lambda: self._go(".."),
             "files-edit": self._edit,

@@ -40,7 +40,7 @@ class JournalPage(ListPage):
         super().__init__(location, journal_table(self._all, "memory"))
         self._stamp: Any = None
         self._entries: Sequence[JournalEntry] = ()
-        self._acts |= {"activate": self._repeat, "journal-again": self._repeat, "journal-undo": self._undo}
+        self._page_actions |= {"activate": self._repeat, "journal-again": self._repeat, "journal-undo": self._undo}
 
     @property
     def _journal(self) -> Journal:

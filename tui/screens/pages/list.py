@@ -79,7 +79,7 @@ class ListPage(Page):
         self._following = False
         self._seen_events = 0
         self._unread: frozenset[str] = frozenset()
-        self._acts |= {
+        self._page_actions |= {
             "mark": self.table.mark,
             "mark-range": self.table.mark_range,
             "clear-marks": self.table.clear_marks,

@@ -49,7 +49,7 @@ class OverviewPage(ListPage):
         self.recap_view.can_focus = False
         self._recap: Recap | None = None
         self._recap_started = False
-        self._acts["overview-timeline"] = self._open_timeline
+        self._page_actions["overview-timeline"] = self._open_timeline
         self._rows = 1
         self._summary_rows = 0
         self._health: object = None

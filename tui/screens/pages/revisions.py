@@ -44,7 +44,7 @@ class RevisionsPage(ListPage):
         self._rows: Sequence[RevisionRow] = ()
         self._compared: dict[tuple[str, str], Sequence[ServiceChange]] = {}
         self._needs_cursor = True
-        self._acts["revisions-rollback"] = self._roll_back
+        self._page_actions["revisions-rollback"] = self._roll_back
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         if not self.has_detail or self.pane_layout.only_detail:

@@ -23,7 +23,7 @@ class SessionsPage(ListPage):
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, sessions_table(lambda: self.ui.all_shells))
-        self._acts |= {
+        self._page_actions |= {
             "sessions-open": lambda: self._call("session-open"),
             "sessions-close": lambda: self._call("session-close"),
         }

@@ -29,7 +29,7 @@ class UpdatesPage(ListPage):
         self._results: dict[str, ImageComparison] = {}
         self._checks: dict[str, asyncio.Task[None]] = {}
         self._gate = asyncio.Semaphore(_CONCURRENCY)
-        self._acts |= {"updates-apply": self._update, "updates-again": self._check_again}
+        self._page_actions |= {"updates-apply": self._update, "updates-again": self._check_again}
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         if location.scope != self.location.scope:

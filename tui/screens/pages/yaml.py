@@ -32,7 +32,7 @@ class YamlPage(InspectPage):
         super().__init__(location)
         self._read_at = 0.0
         self._hides = False
-        self._acts |= {"copy-with-secrets": self._copy_with_secrets, "toggle-json": self._toggle_json}
+        self._page_actions |= {"copy-with-secrets": self._copy_with_secrets, "toggle-json": self._toggle_json}
 
     @property
     def _format(self) -> str:

@@ -14,7 +14,7 @@ from backends.change.compose.load import load_project
 from backends.change.compose.no_effect import _ADVICE, explanation
 from backends.change.compose.program import compose_program
 from backends.change.compose.translate import translate
-from backends.change.stack.relay import run_docker
+from backends.change.stack.intercept import run_docker
 from backends.errors import NotFound
 from tests.bench.compose_corpus import differences
 

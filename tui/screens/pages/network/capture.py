@@ -55,7 +55,7 @@ class CapturePage(ListPage):
         self._paused = self._plain = False
         self._seen = (0, False)
         self._drawn, self._next, self._opened = -1, 0.0, 0.0
-        self._acts |= {
+        self._page_actions |= {
             "capture-pause": self._pause,
             "capture-plain": self._show_plain,
             "capture-trace": self._trace,

@@ -56,7 +56,7 @@ class DoctorPage(ListPage):
         self._check_task = TaskSlot()
         self._fix_task = TaskSlot()
         self._checks_started = self._is_outdated = False
-        self._acts |= {
+        self._page_actions |= {
             "doctor-run": self._start_checks,
             "copy-command": self._copy,
             "doctor-trace": self._trace,

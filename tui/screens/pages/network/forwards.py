@@ -17,7 +17,7 @@ class ForwardsPage(ListPage):
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, forwards_table(lambda: self.ui.forwards.open.values()))
-        self._acts |= {"forward-end": self._stop_forward, "forward-copy": self._copy}
+        self._page_actions |= {"forward-end": self._stop_forward, "forward-copy": self._copy}
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)

@@ -55,7 +55,7 @@ class NamesPage(ListPage):
         """Earliest time of the next automatic lookup."""
         self._outdated = False
         """Whether services, tasks or networks have changed since the last lookup."""
-        self._acts |= {
+        self._page_actions |= {
             "names-ask": self._start_lookup,
             "names-copy": self._copy_fix,
             "names-trace": self._trace,

@@ -26,7 +26,7 @@ class RoutesPage(ListPage):
         self._files: StaticFiles = {}
         self._read_for: object = None
         self._proxy_ids: frozenset[str] = frozenset()
-        self._acts |= {"routes-trace": self._trace}
+        self._page_actions |= {"routes-trace": self._trace}
 
     @property
     def interest(self) -> Interest:

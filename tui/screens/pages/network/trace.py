@@ -74,7 +74,7 @@ class TracePage(FactsPage):
         """Whether the connectivity test is waiting for the user's permission to start privileged containers on the
         nodes.
         """
-        self._acts |= {
+        self._page_actions |= {
             "trace-again": self._start_trace,
             "trace-fix": self._fix,
             "trace-shell": self._open_shell,

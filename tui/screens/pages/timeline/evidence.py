@@ -32,7 +32,7 @@ class IncidentPage(ListPage):
     def __init__(self, location: Location) -> None:
         super().__init__(location, evidence_table(lambda: self._row))
         self._row: IncidentRow | None = None
-        self._acts |= {"copy-command": self._copy}
+        self._page_actions |= {"copy-command": self._copy}
 
     @property
     def has_events(self) -> bool:

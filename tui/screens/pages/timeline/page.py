@@ -84,7 +84,7 @@ class TimelinePage(ListPage):
 
         This stops once the user chooses a time range or moves the chart's cursor.
         """
-        self._acts |= {
+        self._page_actions |= {
             "timeline-replay": self._replay,
             "timeline-zoom-in": partial(self._zoom, -1),
             "timeline-zoom-out": partial(self._zoom, 1),
