@@ -223,10 +223,10 @@ def _modules(facts: Facts) -> Check:
         return Check("modules", CheckState.OK)
     effect_of = {
         "vxlan": "overlay networks will not work",
-        "ip_vs": "virtual IPs and the routing mesh will not work there",
+        "ip_vs": "virtual IPs and the routing mesh will not work",
         "br_netfilter": "overlay traffic may bypass the firewall",
     }
-    effects = listing([effect_of[name] for name in facts.missing if name in effect_of], 3)
+    effects = "; ".join(effect_of[name] for name in facts.missing if name in effect_of)
     names = listing(facts.missing, 3)
     fix = command_line("modprobe -a" if len(facts.missing) > 1 else "modprobe", *facts.missing)
     return Check("modules", CheckState.WARN, names, f"Its kernel lacks {names}: {effects}.", fix)

@@ -123,7 +123,7 @@ def test_every_row_renders(location: Location, snapshot: str) -> None:
 @pytest.mark.parametrize("table", TABLES.values(), ids=lambda t: t.id)
 def test_columns_are_declared_soundly(table: TableSpec[Any]) -> None:
     # GIVEN the letters that are bound to actions in lists
-    taken = set("TEDXMRFJGAKh")
+    taken = set("TEDXMRFJGAKHh")
     # WHEN the columns of a list are read
     letters = [column.sort_key for column in table.columns if column.sort_key]
     ids = [column.id for column in table.columns]

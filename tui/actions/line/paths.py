@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import socket
 from itertools import islice
 
@@ -12,14 +13,17 @@ from backends.model import Snapshot
 
 #: Maximum number of directory entries scanned, and of paths suggested.
 MAX_SCANNED, MAX_SUGGESTED = 2000, 50
+_MAX_SNIFFED_BYTES = 16384
+_TOP_LEVEL_KEY = re.compile(r"^([A-Za-z][\w-]*) *:", re.M)
+_COMPOSE_KEYS = frozenset({"services", "include", "networks", "volumes", "secrets", "configs"})
 
 
 def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], ...]:
     """Returns (path, description) completions for a partly typed local path.
 
     For example, ``sta`` may give ``("stacks/", "directory")``. If ``suffixes`` is given, only directories and files
-    with one of those endings are offered. A leading ``~`` is expanded here, because the path never passes through a
-    shell.
+    with one of those endings are offered. The flags that take YAML files all expect Compose files, so other YAML is
+    left out. A leading ``~`` is expanded here, because the path never passes through a shell.
     """
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):
@@ -34,6 +38,8 @@ def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], 
                 is_folder = entry.is_dir()
                 if suffixes and not is_folder and not entry.name.lower().endswith(suffixes):
                     continue
+                if ".yaml" in suffixes and entry.is_file() and _is_other_yaml(entry.path):
+                    continue
                 matches.append(
                     (f"{head}{slash}{entry.name}{'/' if is_folder else ''}", "directory" if is_folder else "file")
                 )
@@ -41,6 +47,19 @@ def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], 
         return ()
     matches.sort(key=lambda match: (bool(suffixes) and match[1] == "directory", match))
     return tuple(matches[:MAX_SUGGESTED])
+
+
+def _is_other_yaml(path: str) -> bool:
+    """Returns whether a YAML file is clearly not a Compose file, like a Kubernetes manifest or a CI workflow."""
+    try:
+        with open(path, "rb") as file:
+            start = file.read(_MAX_SNIFFED_BYTES)
+    except OSError:
+        return False
+    keys = set(_TOP_LEVEL_KEY.findall(start.decode("utf-8-sig", "replace")))
+    if len(start) == _MAX_SNIFFED_BYTES:  # ``services`` may come later
+        return {"apiVersion", "kind"} <= keys
+    return bool(keys) and keys.isdisjoint(_COMPOSE_KEYS)
 
 
 def is_local_engine(endpoint: str, snapshot: Snapshot) -> bool:

@@ -76,7 +76,7 @@ def status_line(row: JoinCandidate, short: bool = False) -> Line:
     symbol, text, abbreviation = {
         "ready": ("ok", "ready to join", ""),
         "failed checks": ("fail", plural(stops, "problem"), f"{stops} to fix"),
-        "refused": ("fail", "cannot join", "no"),
+        "refused": ("fail", "cannot join", "refused"),
         "checking": ("changing", "checking", ""),
         "joining": ("changing", "joining", ""),
         "joined": ("ok", "joined", ""),
