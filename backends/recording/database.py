@@ -278,4 +278,5 @@ def _uses_log(path: Path) -> bool:
 
 
 def _not_a_recording(path: Path) -> DamagedRecording:
-    return DamagedRecording(f"{path} is not a recording of dnet-tui.", hint="`dnet-tui snapshot FILE` writes one.")
+    hint = "Use a file from `dnet-tui record` or `dnet-tui snapshot`. If a full disk left this one empty, delete it."
+    return DamagedRecording(f"{path} is not a recording of dnet-tui.", hint=hint)

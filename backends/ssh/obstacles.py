@@ -42,7 +42,8 @@ TOO_MANY_KEYS = SshObstacle(
 _NO_SERVER = SshObstacle(
     SshStep.NETWORK,
     "no sshd responds",
-    f"Start sshd on the node and open its port to this machine, or set another host, port or jump host ({_SETTINGS}).",
+    "If the node is up, start sshd on it and open its port to this machine, "
+    f"or set another host, port or jump host ({_SETTINGS}).",
 )
 
 

@@ -55,8 +55,8 @@ def relay_policy(
             + own_container.CONFIG_HINT
         )
     elif "never" in (config.via_swarm, marks.via_swarm):
-        where = "" if config.via_swarm == "never" else " for this context"
-        refusal = f'The relay service is off because the configuration has via_swarm = "never"{where}.'
+        where = "in the configuration or DNET_TUI_VIA_SWARM" if config.via_swarm == "never" else "for this context"
+        refusal = f'The relay service is off because via_swarm = "never" is set {where}.'
     elif not config.ssh:
         refusal = "The relay service is off because ssh = false or DNET_TUI_SSH forbids connections to other nodes."
     else:
