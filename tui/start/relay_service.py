@@ -55,8 +55,9 @@ def relay_policy(
             + own_container.CONFIG_HINT
         )
     elif "never" in (config.via_swarm, marks.via_swarm):
-        where = "in the configuration or DNET_TUI_VIA_SWARM" if config.via_swarm == "never" else "for this context"
-        refusal = f'The relay service is off because via_swarm = "never" is set {where}.'
+        source = "the configuration or DNET_TUI_VIA_SWARM" if config.via_swarm == "never" else "the configuration"
+        where = "" if config.via_swarm == "never" else " for this context"
+        refusal = f'The relay service is off because {source} sets via_swarm = "never"{where}.'
     elif not config.ssh:
         refusal = "The relay service is off because ssh = false or DNET_TUI_SSH forbids connections to other nodes."
     else:
