@@ -200,10 +200,17 @@ def test_changed_host_key_cannot_be_trusted(swarm: Lab, start: Start, tmp_path: 
         assert "Trust" not in screen
         app.keys("Escape")
         app.gone("Host key of worker3")
-        # AND trying again changes nothing, here or in known_hosts
+        # AND trying again changes nothing, here or in known_hosts. A shell that is requested during the attempt gets
+        # the attempt's error; a later one gets the dialog.
         app.keys("t")
         app.until(lambda screen: bool(re.search(r"worker3 .*✗ host key changed", screen)), "still refused")
         app.keys("s")
+        refusals = ("SSH does not reach worker3", "shell: worker3: The host key of worker3 has changed")
+        assert "Trust" not in app.until(lambda screen: any(text in screen for text in refusals), "the shell's refusal")
+    # AND while no attempt is running, the dialog gives the reason and no override
+    with start("nodes", 120, 36) as app:
+        app.until(lambda screen: bool(re.search(r"worker3 .*✗ host key changed", screen)), "the refusal")
+        app.keys("G", "s")
         screen = app.wait("SSH does not reach worker3")
         assert "host key has changed" in screen
         assert "Trust" not in screen
