@@ -121,6 +121,17 @@ class Rules(Value, frozen=True, kw_only=True, dict=True, gc=True):
     """A message for each set of rules that could not be read, with the reason."""
 
 
+class DockerdLayout(Value, frozen=True, kw_only=True):
+    """The paths and names that differ between installations of Docker, such as its packages and its snap."""
+
+    netns_dir: str = "/run/docker/netns"
+    """The directory of the engine's network namespaces, as a path that works in a root shell on the node."""
+    has_namespaces: bool = True
+    """False if no namespace was found in ``netns_dir``."""
+    unit: str = "docker"
+    """The engine's systemd service."""
+
+
 class NodeNetState(Value, frozen=True, kw_only=True):
     """State of a node's host network namespace."""
 
@@ -137,6 +148,7 @@ class NodeNetState(Value, frozen=True, kw_only=True):
 
     A container's namespace is named after the start of its sandbox ID.
     """
+    dockerd: DockerdLayout = field(default_factory=DockerdLayout)
 
 
 class Overlay(Value, frozen=True, kw_only=True):
