@@ -176,6 +176,10 @@ class NodeLink(Protocol):
         """Opens a TCP connection from the node to ``host:port``. Raises ``BackendError``."""
         raise Unreachable("Connections cannot be opened from this node; only its Docker API is reachable.")
 
+    def allow_start(self) -> None:
+        """Lets the next ``open`` start the engine through its socket, after ``EngineStopped`` was raised."""
+        return None
+
     async def allow(self) -> None:
         """Forgets the node's failed logins and its cached SSH settings. Called when the user retries the connection."""
         return None

@@ -249,7 +249,9 @@ class EngineCluster:
             added_again.abandon()
             self._follow(node_id, added_again.engine)
 
-    def retry(self) -> None:
+    def retry(self, *, start: bool = False) -> None:
+        if start:
+            self.engine.link.allow_start()
         for feed in self._feeds():
             feed.retry()
 

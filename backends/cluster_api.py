@@ -238,8 +238,8 @@ class Cluster(Protocol):
     async def start(self) -> None:
         """Starts the background tasks that connect, list objects and listen for events. Returns immediately."""
 
-    def retry(self) -> None:
-        """Retries a lost connection immediately."""
+    def retry(self, *, start: bool = False) -> None:
+        """Retries lost connections now. With ``start``, that may start the primary engine if it is stopped."""
 
     def refresh(self) -> None:
         """Reloads all data that is on screen."""

@@ -33,6 +33,10 @@ class BadAddress(Unreachable):
     """
 
 
+class EngineStopped(Unreachable):
+    """The engine is stopped. No connection was made, because systemd would have started the engine for it."""
+
+
 class WrongEngine(Unreachable):
     """The connection reached the engine of a different node than the intended one, so the response is discarded."""
 

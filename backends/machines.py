@@ -111,9 +111,11 @@ class Machines:
                 return replace(resolution, targets=tuple(replace(target, batch=True) for target in resolution.targets))
             return resolution
 
-        return self._link(
+        link = self._link(
             node.name, resolve, on_change=cluster.on_access_change, on_reconnect=lambda: cluster.feed_retry(node.id)
         )
+        link.gate.may_start = False  # nodes are connected in the background
+        return link
 
     def host_link(self, text: str) -> SshNodeLink:
         from backends.access.names import parse_hop

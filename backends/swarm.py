@@ -146,11 +146,11 @@ class SwarmCluster(EngineCluster):
             self._connect_all = True
             self._sync_nodes()
 
-    def retry(self) -> None:
+    def retry(self, *, start: bool = False) -> None:
         """Retries lost connections immediately, except those whose login was refused."""
         for provider in self._providers:
             provider.wake()
-        super().retry()
+        super().retry(start=start)
 
     async def try_again(self, node_id: str) -> None:
         """Reconnects to a node at the user's request.

@@ -40,6 +40,8 @@ from backends.ssh.shell import Collector
 from backends.ssh.streams import ChannelStream
 
 _T = TypeVar("_T")
+#: Seconds for which no stream is opened after the engine has hung up. A stopping engine ends the relay task sooner.
+_SHUTDOWN = 15.0
 _ENTER = (*helper.ENTER_HOST, "/bin/sh", "-c")
 _LOGIN_SHELL = (
     'cd; SHELL=$(getent passwd 0 | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/bash; export SHELL; exec "$SHELL" -l'
@@ -76,6 +78,7 @@ class RelayNodeLink(NodeLink):
         """The ID of the helper container in which commands run, and an asyncio task that finishes when it exits."""
         self._hub: Hub | None = None
         self._starting = asyncio.Lock()
+        self._quiet_until = 0.0
 
     @property
     def is_up(self) -> bool:
@@ -86,7 +89,11 @@ class RelayNodeLink(NodeLink):
             raise self._lost()
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        # A connection during the shutdown makes docker.socket restart the engine, and systemd cannot be asked here.
+        if asyncio.get_running_loop().time() < self._quiet_until:
+            raise ConnectionError("the engine seems to be stopping")
         stream: Any = ChannelStream(self._sessions)
+        stream.on_hangup = self._on_hangup
         try:
             options = channel_options(self._connection, PACKET)
             opening = self._connection.create_unix_connection(lambda: stream, specs.SOCKET, **options)
@@ -95,6 +102,9 @@ class RelayNodeLink(NodeLink):
             raise ConnectionError(str(error)) from error
         result: EngineStream = stream
         return result
+
+    def _on_hangup(self) -> None:
+        self._quiet_until = asyncio.get_running_loop().time() + _SHUTDOWN
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
         return None if self.is_up else Unreachable(str(self._lost()))

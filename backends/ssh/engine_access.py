@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import shlex
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from backends.access.status import LoginStep
@@ -74,8 +75,16 @@ class EngineAccessFinder:
     """Finds a way to reach the Docker engine on an SSH host, such as forwarding its socket."""
 
     def __init__(
-        self, link: SshLink, *, socket: str = "", sudo: bool = False, use_remote_context: bool = False
+        self,
+        link: SshLink,
+        check: Callable[[str], Awaitable[None]],
+        *,
+        socket: str = "",
+        sudo: bool = False,
+        use_remote_context: bool = False,
     ) -> None:
+        """``check`` is called with a socket's path before the socket is tried, and may raise to prevent that."""
+        self._check = check
         self._link, self._socket, self._sudo = link, socket or DEFAULT_SOCKET, sudo
         self._explicit_socket, self._use_remote_context = bool(socket), use_remote_context and not socket
         self._started = 0.0
@@ -118,6 +127,7 @@ class EngineAccessFinder:
     async def _try_forward(self, path: str) -> bool:
         import asyncssh
 
+        await self._check(path)
         try:
             self.stream = await open_stream(self._link, StreamUse.SHORT, socket=path)
         except asyncssh.ChannelOpenError:

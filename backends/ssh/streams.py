@@ -7,6 +7,7 @@ closed to free one. HTTP allows this (RFC 9112, 9.3.1), and the client dials aga
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 
 from backends.api import EngineStream, StreamUse
 from backends.ssh.channels import BufferedChannel, open_session, open_unix
@@ -23,6 +24,8 @@ class ChannelStream(BufferedChannel, EngineStream):
         self.slot: SessionSlot | None = None
         """The stream's reservation against sshd's ``MaxSessions`` limit; ``None`` for a forwarded socket."""
         self._idle = self._closed = False
+        self.on_hangup: Callable[[], None] = lambda: None
+        """Called if the engine closes the stream between requests, as it does when it shuts down."""
 
     def reuse(self, use: StreamUse) -> bool:
         self._idle = False
@@ -73,7 +76,8 @@ class ChannelStream(BufferedChannel, EngineStream):
 
     def eof_received(self) -> bool:
         self._end_reading()
-        if self._idle:
+        if self._idle and not self._closed:
+            self.on_hangup()
             self.close()
         return True
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import grp
 import os
 import pwd
 import re
 import socket
 import stat
+import sys
 from socket import gethostname
 
 from backends import own_container
@@ -30,6 +32,7 @@ from backends.model import EngineInfo
 from backends.own_container import HostResource
 from backends.pipes import SocketStream
 from backends.quoting import command_line
+from backends.transport.activation import ActivationGate
 from backends.transport.private import MAX_SOCKET_PATH, PrivateDirectory
 
 _CONNECT_TIMEOUT = 5.0
@@ -82,12 +85,18 @@ class LocalNodeLink(SocketLink):
     def __init__(self, spec: EndpointSpec) -> None:
         self.spec, self.endpoint = spec, spec.url
         self._directory: PrivateDirectory | None = None
+        self._gate = ActivationGate(self.run)
+        self._plain_socket: tuple[int, int] | None = None
+        """Identifies the socket file if the engine itself listens on it, so that connecting starts nothing."""
 
     async def open(self) -> None:
         path = self._reachable_path()
         try:
+            await self._gate.before_open(os.path.abspath(self.spec.path))
+            self._gate.may_start = False
             async with asyncio.timeout(_CONNECT_TIMEOUT):
-                (await _connect(path)).close()
+                with contextlib.closing(await _connect(path)) as stream:
+                    self._plain_socket = None if _may_be_systemd(stream.socket) else _file_identity(path)
         except TimeoutError as error:
             raise TimedOut(
                 f"{self.spec.path} does not accept connections: the engine is hung.",
@@ -96,6 +105,16 @@ class LocalNodeLink(SocketLink):
         except OSError as error:
             raise explain(self.spec.path, error) from error
         self.socket_path = path
+
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        if _file_identity(self.socket_path) not in (None, self._plain_socket):
+            if self._plain_socket is not None:
+                self._gate.distrust()  # the socket has been replaced
+            await self._gate.before_dial()
+        return await super().dial(use)
+
+    def allow_start(self) -> None:
+        self._gate.allow_start()
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
         """Returns an error if dnet-tui lacks a kind of access to the engine's host; otherwise ``None``.
@@ -140,6 +159,26 @@ class LocalNodeLink(SocketLink):
         if not os.path.islink(link):
             os.symlink(os.path.abspath(path), link)
         return link
+
+
+def _file_identity(path: str) -> tuple[int, int] | None:
+    try:
+        status = os.stat(path)
+    except OSError:
+        return None
+    return status.st_ino, status.st_ctime_ns
+
+
+def _may_be_systemd(connection: socket.socket) -> bool:
+    """Returns whether systemd, or a process that this user cannot see, created the socket at the other end."""
+    if not hasattr(socket, "SO_PEERCRED"):
+        return False
+    pid = int.from_bytes(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], sys.byteorder)
+    try:
+        with open(f"/proc/{pid}/comm", "rb") as name:
+            return pid == 1 or name.read() == b"systemd\n"
+    except OSError:
+        return True
 
 
 def explain(path: str, error: OSError) -> BackendError:

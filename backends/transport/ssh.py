@@ -18,6 +18,7 @@ from backends.errors import (
     BackendError,
     BadAddress,
     Disconnected,
+    EngineStopped,
     HostKeyUnknown,
     PermissionRefused,
     TimedOut,
@@ -32,6 +33,7 @@ from backends.ssh.resolve import Resolution, TargetResolver
 from backends.ssh.sessions import Sessions
 from backends.ssh.shell import open_shell, run_on
 from backends.ssh.streams import ChannelStream, open_stream
+from backends.transport.activation import ActivationGate
 
 Resolve = Callable[[], Awaitable[Resolution]]
 _NO_CONNECTION = (Unreachable, TimedOut, Disconnected)
@@ -80,6 +82,7 @@ class SshNodeLink(NodeLink):
         """The problem to report if the user has no SSH key and the node is not in known_hosts; otherwise ``None``."""
         self._prompt: obstacles.LoginPrompt | None = None
         self.access_status = NodeAccessStatus()
+        self.gate = ActivationGate(self.run)
 
     @property
     def link(self) -> SshLink | None:
@@ -111,12 +114,17 @@ class SshNodeLink(NodeLink):
             return unused
         import asyncssh
 
+        await self.gate.before_dial()
         try:
             stream = await open_stream(link, use, socket=access.socket, command=access.command)
         except (asyncssh.ChannelOpenError, Unreachable) as error:
             raise ConnectionError(str(error)) from error
-        self._streams.add(stream)
+        self._track(stream)
         return stream
+
+    def _track(self, stream: ChannelStream) -> None:
+        stream.on_hangup = self.gate.distrust
+        self._streams.add(stream)
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
         """Returns an error if the SSH login has not succeeded yet; otherwise ``None``.
@@ -149,12 +157,16 @@ class SshNodeLink(NodeLink):
             stream.close()
         await self._release_link()
 
+    def allow_start(self) -> None:
+        self.gate.allow_start()
+
     async def allow(self) -> None:
         """Forgets earlier SSH failures, so that a retry requested by the user starts afresh.
 
         Rejected logins and declined prompts are cleared, and the host's SSH settings will be looked up again.
         """
         self._on_retry()
+        self.allow_start()
         for target in self.access_status.targets:
             self._pool.allow(target)
         self._resolution, self.sudo = None, self._sudo
@@ -193,12 +205,19 @@ class SshNodeLink(NodeLink):
         if self._single_session:
             raise _single_session_error(link)
         finder = EngineAccessFinder(
-            link, socket=resolution.socket, sudo=self.sudo, use_remote_context=resolution.use_remote_context
+            link,
+            self.gate.before_open,
+            socket=resolution.socket,
+            sudo=self.sudo,
+            use_remote_context=resolution.use_remote_context,
         )
+        was_asked = self.gate.may_start
         try:
             self._access = await finder.find()
             self._set_unused(finder.stream)
         finally:
+            if was_asked:
+                self.gate.may_start = False
             self._update_reach(link=link.report, steps=(*link.report.steps, *finder.steps))
         self._has_worked = True
         self._update_reach(
@@ -227,7 +246,7 @@ class SshNodeLink(NodeLink):
 
     def _on_error(self, error: BackendError) -> None:
         obstacle = None
-        if not self._has_worked or isinstance(error, PermissionRefused):
+        if not (self._has_worked or isinstance(error, EngineStopped)) or isinstance(error, PermissionRefused):
             logged_in = self._link is not None and self._link.is_connected
             obstacle = obstacles.of_error(error, self._keyless, logged_in=logged_in)
         if isinstance(error, HostKeyUnknown) and self._keyless is not None and self._keyless.fix not in error.hint:
@@ -241,7 +260,7 @@ class SshNodeLink(NodeLink):
         self._unused = stream
         if stream is not None:
             stream.rest()
-            self._streams.add(stream)
+            self._track(stream)
 
     async def _release_link(self) -> None:
         self._set_unused(None)

@@ -159,7 +159,7 @@ class FakeCluster:
     async def start(self) -> None:
         self.started = True
 
-    def retry(self) -> None:
+    def retry(self, *, start: bool = False) -> None:
         self.retries += 1
 
     def refresh(self) -> None:

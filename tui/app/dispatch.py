@@ -165,7 +165,7 @@ def _last_view(workspace: Workspace) -> None:
 
 
 def _refresh(workspace: Workspace) -> None:
-    workspace.cluster.retry()
+    workspace.cluster.retry(start=True)
     workspace.cluster.refresh()
     workspace.hint("refreshing")
 
