@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from types import MappingProxyType
 from typing import Any
 
 #: A spec in the Engine API's JSON format. This package edits specs in place, and returns them only when complete.
 Spec = dict[str, Any]
+#: Swarm refuses a config or secret whose content has this size in KiB, or more.
+DATA_LIMITS = MappingProxyType({"config": 1000, "secret": 500})
 
 
 def ensure_dict(spec: Spec, key: str) -> Spec:

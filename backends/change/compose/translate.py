@@ -15,14 +15,14 @@ from collections.abc import Container
 from contextlib import suppress
 from typing import Any
 
-from backends.change.cli.environment import CommandEnvironment, requires_newer_api
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
 from backends.change.compose.cli_features import JOBS, StackFormat
 from backends.change.compose.dependencies import read_dependencies
 from backends.change.compose.project import LoadedProject, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
-from backends.change.spec import Spec
+from backends.change.spec import DATA_LIMITS, Spec
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.order import COMPLETED
 from backends.change.stack.yaml_tree import entries, text_of
@@ -247,7 +247,7 @@ def _content(section: ModelSection, env: CommandEnvironment) -> bytes:
     else:
         content, origin = source.encode(), "its content"
     kind = str(section.path[0]).removesuffix("s")
-    limit = 500 if kind == "secret" or requires_newer_api("1.42", env.api_version) else 1000
+    limit = DATA_LIMITS[kind]
     if not content:
         state = "empty or not set" if key == "environment" else "empty"
         section.fail(key, f"has no content: {origin} is {state}", f"give it a value; Swarm rejects an empty {kind}")

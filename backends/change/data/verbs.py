@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from types import MappingProxyType
 from typing import Any, ClassVar, Self
 
 from backends.change.cli import value_types as types
@@ -16,16 +15,13 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_data_name, find, not_found
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import MultiTargetRequest, Request
-from backends.change.spec import Spec, assign, mapping
+from backends.change.spec import DATA_LIMITS, Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
-
-#: The swarm's size limits in KiB (exclusive), by object type.
-LIMITS = MappingProxyType({"config": 1000, "secret": 500})
 
 
 def _flags(what: str) -> tuple[Flag, ...]:
@@ -102,7 +98,7 @@ def content_of(request: DataCreate, env: CommandEnvironment) -> bytes:
     content = request.content or (env.read_input() if request.file == "-" else env.file(request.file, "FILE"))
     if not content:
         raise refuse(f"error reading from {source}: data is empty", "FILE", "use a file that is not empty")
-    limit = LIMITS[request.noun]
+    limit = DATA_LIMITS[request.noun]
     if len(content) >= limit * 1024:
         size = f"{len(content) / 1024:,.0f} KiB"
         raise refuse(f"{source} is {size}, but a {request.noun} must be under {limit:,} KiB", "FILE", "reduce its size")

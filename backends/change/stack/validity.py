@@ -17,14 +17,12 @@ from backends.change.cli.image_reference import reference_error
 from backends.change.diagnostic import choose_from
 from backends.change.names import check_data_name, check_name
 from backends.change.service.parts import CONTAINER, RESOURCES
-from backends.change.spec import Spec, as_object, nested
+from backends.change.spec import DATA_LIMITS, Spec, as_object, nested
 from backends.state.constraints import parse_constraint
 from backends.state.wording import listing
 
 _CONSTRAINT_KEY = re.compile(r"[a-z_][a-z0-9_.-]+", re.IGNORECASE | re.ASCII)
 _CONSTRAINT_VALUE = re.compile(r"[\w:\s.*?+()\[\]\\^$|/-]+", re.ASCII)
-#: Content of this size in bytes, or larger, is refused. Engines before Docker 23 refuse a config of 500 KiB too.
-_TOO_LARGE = {"secret": 500 << 10, "config": 1000 << 10}
 #: A Go template's action. Group 2 is empty if it is not closed.
 _ACTION = re.compile(r"""\{\{-?((?:"(?:\\.|[^"\\])*"|`[^`]*+`|/\*.*?\*/|.)*?)(\}\}|\Z)""", re.DOTALL)
 _LITERAL = re.compile(r""""(?:\\.|[^"\\])*"|`[^`]*+`|'[^']*+'|/\*.*?\*/""", re.DOTALL)
@@ -57,7 +55,7 @@ def violations(kind: str, spec: Spec, api_version: str = "", ingress: str = "ing
     """
     name = str(spec.get("Name", ""))
     is_local = kind == "network" and spec.get("Driver") != "overlay"
-    for problem in () if is_local else (check_data_name if kind in _TOO_LARGE else check_name)(name, ""):
+    for problem in () if is_local else (check_data_name if kind in DATA_LIMITS else check_name)(name, ""):
         fix = "shorten it, or the name of the stack" if len(name) > 63 else problem.suggestion
         yield Violation("", f"{problem.message}: {name}", fix)
     if kind == "service":
@@ -70,7 +68,7 @@ def violations(kind: str, spec: Spec, api_version: str = "", ingress: str = "ing
     elif kind == "network":
         yield from _subnets(spec, api_version)
     elif not spec.get("Driver"):
-        size, limit = len(base64.b64decode(spec.get("Data") or "")), _TOO_LARGE[kind]
+        size, limit = len(base64.b64decode(spec.get("Data") or "")), DATA_LIMITS[kind] << 10
         if not 0 < size < limit:
             problem_text = "is too large" if size else "is empty"
             yield Violation("", f"its content {problem_text}", f"use at least 1 byte and less than {limit >> 10} KiB")

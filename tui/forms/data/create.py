@@ -9,10 +9,10 @@ from backends.api import Json
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Flag, Section
-from backends.change.data.verbs import LIMITS, ConfigCreate, DataCreate, SecretCreate, content_of
+from backends.change.data.verbs import ConfigCreate, DataCreate, SecretCreate, content_of
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.request import Request
-from backends.change.spec import nested
+from backends.change.spec import DATA_LIMITS, nested
 from backends.change.verbs import verb_for
 from backends.cluster_api import Cluster
 from backends.model import Key
@@ -92,7 +92,7 @@ def _text_hint(view: FormView) -> Line:
     if not text or noun == "secret":
         return editor
     used = size(len(text.encode("utf-8", "surrogateescape")))
-    return line((f"{used} of {LIMITS[noun]:,} KiB   ", "muted"), editor)
+    return line((f"{used} of {DATA_LIMITS[noun]:,} KiB   ", "muted"), editor)
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
