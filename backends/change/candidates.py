@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 
 from backends.change.check_values import CAPABILITIES, SIGNALS
+from backends.change.cli.file_types import YamlFileType
 from backends.change.cli.flags import Flag, Source
 from backends.change.names import find_network
 from backends.change.network.check import is_valid_name
@@ -20,9 +21,9 @@ from backends.model.routes import SubnetRoute
 from backends.state.drivers import DRIVERS
 from backends.state.wording import plural
 
-#: A function that takes a typed prefix and a tuple of file name suffixes, and returns (path, description) for each
-#: matching local path. An empty tuple allows all files. Directories end with a slash.
-PathLister = Callable[[str, tuple[str, ...]], Sequence[tuple[str, str]]]
+#: A function that takes a typed prefix and a type of file, and returns (path, description) for each
+#: matching local path. ``None`` allows all files. Directories end with a slash.
+PathLister = Callable[[str, YamlFileType | None], Sequence[tuple[str, str]]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +46,7 @@ class CompletionContext:
     """(address, interface) pairs of the engine's host."""
     routes: Sequence[SubnetRoute] = ()
     api_version: str = ""
-    paths: PathLister = lambda typed, suffixes: ()
+    paths: PathLister = lambda typed, file_type: ()
     subject: Service | Node | None = None
     """The service or node named in the command. For example, ``--env-rm`` offers the variables of this service."""
     is_local: bool = False
@@ -58,9 +59,11 @@ def candidates(source: Source, context: CompletionContext) -> tuple[Candidate, .
     return tuple(provider(context)) if provider is not None else ()
 
 
-def path_candidates(typed: str, context: CompletionContext, suffixes: tuple[str, ...] = ()) -> tuple[Candidate, ...]:
+def path_candidates(
+    typed: str, context: CompletionContext, file_type: YamlFileType | None = None
+) -> tuple[Candidate, ...]:
     """Returns the file paths that complete ``typed``. After a directory is chosen, completion continues in it."""
-    return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in context.paths(typed, suffixes))
+    return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in context.paths(typed, file_type))
 
 
 def choices(flag: Flag) -> tuple[Candidate, ...]:

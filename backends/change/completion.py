@@ -237,7 +237,7 @@ def _plain(flag: Flag, typed: str, context: CompletionContext) -> Iterable[Candi
 def _source_candidates(flag: Flag, source: Source, typed: str, context: CompletionContext) -> Iterable[Candidate]:
     if source is Source.FILE:
         # The source of a bind mount is a path on the host that runs the task.
-        return path_candidates(typed, context, flag.suffixes) if context.is_local or flag.type.name != "mount" else ()
+        return path_candidates(typed, context, flag.file_type) if context.is_local or flag.type.name != "mount" else ()
     return service_networks(context) if flag.type is NETWORK else candidates(source, context)
 
 

@@ -11,6 +11,7 @@ from enum import StrEnum
 from types import MappingProxyType
 from typing import Any
 
+from backends.change.cli.file_types import YamlFileType
 from backends.change.cli.numbers import TRUE
 from backends.change.cli.value_types import BOOL, BYTES, STRING, ValueType
 
@@ -97,10 +98,7 @@ class Flag:
     real_since: str = ""
     """Minimum API version of a flag that the CLI does not check; an older engine silently ignores the flag."""
     source: Source = Source.NONE
-    suffixes: tuple[str, ...] = ()
-    """For a flag that takes a file, the file name suffixes that tab completion offers. Any other path can still be
-    typed.
-    """
+    file_type: YamlFileType | None = None
     choices: tuple[str, ...] = ()
     secret: bool = False
     """True if the value is a secret, such as a join token, that must never be logged or saved."""

@@ -12,11 +12,11 @@ import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from backends.change.cli.file_types import RESOURCES
 from backends.change.compose.locator import KeyLocator
 from backends.change.compose.sources import ProjectSources, VariableScope
 from backends.change.compose.variables import ScopeValues, VariableUse
 
-RESOURCES = ("networks", "volumes", "secrets", "configs")
 _SERVICE = "dnet-tui-probe"
 
 

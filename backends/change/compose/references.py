@@ -12,9 +12,9 @@ from typing import Any
 
 import yaml
 
+from backends.change.cli.file_types import RESOURCES
 from backends.change.cli.flag_error import BadCommand, FlagError, closest, did_you_mean
 from backends.change.compose.locator import KeyLocator
-from backends.change.compose.probe import RESOURCES
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import entries, member, members, text_of
 from backends.change.stack_change import FileNote

@@ -15,10 +15,10 @@ from typing import Any
 
 import yaml
 
+from backends.change.cli.file_types import RESOURCES
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.words import command_words
 from backends.change.compose.locator import KeyLocator
-from backends.change.compose.probe import RESOURCES
 from backends.change.compose.sources import YamlSource
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import entries, member, members, text_of

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, ClassVar, Self
 
 from backends.change.cli import value_types as types
+from backends.change.cli.file_types import COMPOSE_FILE
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source, detach_flag
 from backends.change.request import SingleTargetRequest
@@ -43,7 +44,7 @@ class ComposeDeploy(StackDeploy):
                 repeatable=True,
                 default="compose.yaml, and its override",
                 source=Source.FILE,
-                suffixes=(".yaml", ".yml"),
+                file_type=COMPOSE_FILE,
             ),
             Flag(
                 "env-file",

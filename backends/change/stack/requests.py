@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Self
 
 from backends.change.cli import value_types as types
+from backends.change.cli.file_types import COMPOSE_FILE
 from backends.change.cli.flags import QUIET, Flag, FlagTable, OptionSet, Section, Source, detach_flag
 from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
@@ -22,7 +23,7 @@ class StackDeploy(SingleTargetRequest):
                 short="c",
                 repeatable=True,
                 source=Source.FILE,
-                suffixes=(".yaml", ".yml"),
+                file_type=COMPOSE_FILE,
             ),
             detach_flag("Exit immediately instead of waiting for the stack services to converge"),
             Flag("prune", types.BOOL, "Prune services that are no longer referenced", Section.BASIC),

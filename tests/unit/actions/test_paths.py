@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from backends.change.cli.file_types import COMPOSE_FILE
 from tui.actions.line.paths import paths
 
 
@@ -26,10 +27,10 @@ from tui.actions.line.paths import paths
 )
 def test_only_possible_compose_files_are_suggested(tmp_path, content, is_suggested):
     (tmp_path / "a.yaml").write_bytes(content)
-    assert bool(paths(f"{tmp_path}/", (".yaml", ".yml"))) is is_suggested
+    assert bool(paths(f"{tmp_path}/", COMPOSE_FILE)) is is_suggested
     assert paths(f"{tmp_path}/") == ((f"{tmp_path}/a.yaml", "file"),)
 
 
 def test_a_named_pipe_is_suggested_without_being_read(tmp_path):
     os.mkfifo(tmp_path / "a.yaml")
-    assert paths(f"{tmp_path}/", (".yaml", ".yml")) == ((f"{tmp_path}/a.yaml", "file"),)
+    assert paths(f"{tmp_path}/", COMPOSE_FILE) == ((f"{tmp_path}/a.yaml", "file"),)

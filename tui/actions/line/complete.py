@@ -144,7 +144,7 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
         yield from _forward(verb, typed, line_ctx)
     elif "LOCAL" in action.arguments:
         head, blank, last = typed.rpartition(" ")
-        for path, description in line_ctx.paths(last, ()):
+        for path, description in line_ctx.paths(last, None):
             yield Suggestion(f":{verb} {path}", description, f"{verb} {head}{blank}{quote(path)}")
     elif action.id == "shell.exec":
         yield from _exec(verb, typed, EXEC_KINDS, line_ctx)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from backends.model import Key, Kind, Snapshot
 from tui.actions.keys.keymap import Keymap, availability
@@ -12,6 +12,9 @@ from tui.actions.spec import ActionContext, ActionSpec, Ui
 from tui.details.objects import vanished
 from tui.locations import Location
 from tui.tables.spec import TableSpec
+
+if TYPE_CHECKING:
+    from backends.change.candidates import PathLister
 
 #: Lookup order for a bare name.
 NAMED: tuple[Kind, ...] = (
@@ -42,8 +45,7 @@ class LineContext:
     contexts: Sequence[str] = ()
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Environment of this process; its variable names are used to complete ``--env``."""
-    paths: Callable[[str, tuple[str, ...]], Sequence[tuple[str, str]]] = lambda typed, suffixes: ()
-    """Function that returns (path, type) for the local paths that match a prefix and any of the given suffixes."""
+    paths: PathLister = lambda typed, file_type: ()
     engine_is_local: bool = False
     opened: Snapshot | None = None
     """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""

@@ -6,24 +6,26 @@ import os
 import re
 import socket
 from itertools import islice
+from typing import TYPE_CHECKING
 
 from backends import folders, own_container
 from backends.local_machine import why_not_local
 from backends.model import Snapshot
 
+if TYPE_CHECKING:
+    from backends.change.cli.file_types import YamlFileType
+
 #: Maximum number of directory entries scanned, and of paths suggested.
 MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 _MAX_SNIFFED_BYTES = 16384
 _TOP_LEVEL_KEY = re.compile(r"^([A-Za-z][\w-]*) *:", re.M)
-_COMPOSE_KEYS = frozenset({"services", "include", "networks", "volumes", "secrets", "configs"})
 
 
-def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], ...]:
+def paths(typed: str, file_type: YamlFileType | None = None) -> tuple[tuple[str, str], ...]:
     """Returns (path, description) completions for a partly typed local path.
 
-    For example, ``sta`` may give ``("stacks/", "directory")``. If ``suffixes`` is given, only directories and files
-    with one of those endings are offered. The flags that take YAML files all expect Compose files, so other YAML is
-    left out. A leading ``~`` is expanded here, because the path never passes through a shell.
+    For example, ``sta`` may give ``("stacks/", "directory")``. If ``file_type`` is given, only directories and files
+    of that type are offered. A leading ``~`` is expanded here, because the path never passes through a shell.
     """
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):
@@ -36,30 +38,30 @@ def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], 
                 if not entry.name.startswith(name) or (entry.name.startswith(".") and not name.startswith(".")):
                     continue
                 is_folder = entry.is_dir()
-                if suffixes and not is_folder and not entry.name.lower().endswith(suffixes):
+                if file_type and not is_folder and not entry.name.lower().endswith(file_type.suffixes):
                     continue
-                if ".yaml" in suffixes and entry.is_file() and _is_other_yaml(entry.path):
+                if file_type and entry.is_file() and _is_other_yaml(entry.path, file_type):
                     continue
                 matches.append(
                     (f"{head}{slash}{entry.name}{'/' if is_folder else ''}", "directory" if is_folder else "file")
                 )
     except (OSError, ValueError):
         return ()
-    matches.sort(key=lambda match: (bool(suffixes) and match[1] == "directory", match))
+    matches.sort(key=lambda match: (bool(file_type) and match[1] == "directory", match))
     return tuple(matches[:MAX_SUGGESTED])
 
 
-def _is_other_yaml(path: str) -> bool:
-    """Returns whether a YAML file is clearly not a Compose file, like a Kubernetes manifest or a CI workflow."""
+def _is_other_yaml(path: str, file_type: YamlFileType) -> bool:
+    """Returns whether a YAML file is clearly of another type, like a Kubernetes manifest or a CI workflow."""
     try:
         with open(path, "rb") as file:
             start = file.read(_MAX_SNIFFED_BYTES)
     except OSError:
         return False
     keys = set(_TOP_LEVEL_KEY.findall(start.decode("utf-8-sig", "replace")))
-    if len(start) == _MAX_SNIFFED_BYTES:  # ``services`` may come later
+    if len(start) == _MAX_SNIFFED_BYTES:  # the type's keys may come later
         return {"apiVersion", "kind"} <= keys
-    return bool(keys) and keys.isdisjoint(_COMPOSE_KEYS)
+    return bool(keys) and keys.isdisjoint(file_type.keys)
 
 
 def is_local_engine(endpoint: str, snapshot: Snapshot) -> bool:
