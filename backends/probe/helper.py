@@ -49,7 +49,7 @@ def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
     flat = "" if rootless else ",bind-nonrecursive" if old else ",bind-recursive=disabled"
     return command_line(
-        "docker run --rm -i --pull never --pid host --network host",
+        "docker run --rm -i --pull never --pid host --network host --userns host",
         *(word for name in CAPABILITIES for word in ("--cap-add", name)),
         *("--security-opt", "apparmor=unconfined"),
         *("--mount", f"type=bind,src=/,dst={_NODE},readonly{flat}"),
@@ -134,6 +134,9 @@ def container_spec(
     """Returns the spec of a temporary container, without its image. ``with_node`` mounts the node's file system."""
     # The daemon's "init" setting would mount docker-init into /sbin, which is a read-only link to the node's /sbin.
     host = {"AutoRemove": True, "Init": False, "LogConfig": {"Type": "none"}, **host}
+    if with_node or host.get("NetworkMode") == "host":
+        # With userns-remap, the container could otherwise use neither the node's namespaces nor its Docker socket.
+        host = {"UsernsMode": "host", **host}
     if with_node:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
         # The kernel lets a user namespace bind a directory only together with the mounts below it.
@@ -144,7 +147,7 @@ def container_spec(
     return {
         "Entrypoint": list(command),
         "User": "0",
-        "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
+        "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"],
         "Labels": {**(labels or {}), HELPER: "1"},
         "AttachStdin": True,
         "AttachStdout": True,

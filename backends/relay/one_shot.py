@@ -23,7 +23,7 @@ from backends.model.relay import HELPER
 from backends.node_program import PYTHONS, SHELL_LINE
 from backends.probe import helper
 from backends.probe.one_shot import LIFETIME, START_TIMEOUT
-from backends.relay import leftovers, specs
+from backends.relay import leftovers, planning, specs
 from backends.relay.run import RelayRun, StartedService
 
 NO_PYTHON = 6
@@ -65,6 +65,14 @@ async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGe
     ``input`` holds the script, followed by the script's own input. Close the generator to remove the task. The
     generator never ends normally: it raises ``BackendError`` when the task exits or times out.
     """
+    while True:
+        with run.noting_absent(node):
+            async with contextlib.aclosing(_output(run, node, image, input)) as chunks:
+                async for chunk in chunks:
+                    yield chunk
+
+
+async def _output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
     async with run.service(node, image, command(run, input)) as service:
         loop, lines = asyncio.get_running_loop(), asyncio.Queue[str]()
         reader = asyncio.create_task(_follow(run, service, lines), name=f"log of {service.name}")
@@ -108,5 +116,7 @@ async def _raise_if_over(run: RelayRun, service: StartedService, last_line: str)
     for task in await leftovers.tasks_of(run.engine, [service.id]):
         if task.exit_code == NO_PYTHON:
             raise Unsupported("the node has no Python 3, which the network probe needs")
+        if isinstance(failure := planning.task_failure(task, last_line), planning.DirectoryMissing):
+            raise failure
         if task.is_over or task.desired_state != "running":
             raise Unreachable(f"the temporary diagnostic task exited: {last_line or task.error or task.message}")

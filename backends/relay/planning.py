@@ -5,6 +5,7 @@ A relay task is a temporary swarm task through which dnet-tui reaches a node wit
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 
 from backends.access.relay_service import RelayPlan
@@ -13,6 +14,7 @@ from backends.model import Node, Task
 from backends.relay import entry, specs
 
 _USE_SSH = "Use SSH for this node."
+_MISSING_SOURCE = re.compile(r"source path (?:does not exist|not found): ([\w/]+)")
 #: Exit code of a task → (reason, hint).
 _EXITS = {
     specs.NO_SSHD: ("has no sshd", "Install openssh-server there. It does not have to run."),
@@ -49,6 +51,14 @@ class ImageMissing(RelayFailed):
 
     def __init__(self, image: str) -> None:
         super().__init__("lacks the image", "Set relay_image to an image that the node has or can pull.", detail=image)
+
+
+class DirectoryMissing(RelayFailed):
+    """Raised if a node rejects a task because it lacks one of ``specs.PROGRAM_DIRECTORIES``."""
+
+    def __init__(self, directory: str) -> None:
+        super().__init__(f"has no {directory}", _USE_SSH)
+        self.directory = directory
 
 
 def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
@@ -104,6 +114,9 @@ def task_failure(task: Task, last_output: str) -> RelayFailed | None:
         return RelayFailed(*_EXITS[task.exit_code], lasting=True)
     if task.is_over and "No such image" in task.error:
         return ImageMissing(task.image)
+    missing = _MISSING_SOURCE.search(task.error)
+    if task.is_over and missing and missing[1] in specs.PROGRAM_DIRECTORIES:
+        return DirectoryMissing(missing[1])
     if task.is_over and "user namespaces are enabled" in task.error:
         return RelayFailed("uses userns-remap", _USE_SSH, lasting=True)
     if task.is_over and "no space left on device" in task.error:

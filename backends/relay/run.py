@@ -10,7 +10,8 @@ import asyncio
 import contextlib
 import itertools
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
+from collections import defaultdict
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 import asyncssh
@@ -24,7 +25,7 @@ from backends.model import Key, Kind, Node, SwarmMembership
 from backends.model.relay import HUB_LABEL, NAME_PREFIX, RUN_LABEL, USER_LABEL
 from backends.relay import leftovers, planning, specs
 from backends.relay.hub import Hub
-from backends.relay.planning import RelayFailed, RouteFailed
+from backends.relay.planning import DirectoryMissing, RelayFailed, RouteFailed
 from backends.ssh.config import local_user
 
 _T = TypeVar("_T")
@@ -81,6 +82,8 @@ class RelayRun:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._starting = {route: asyncio.Semaphore(_MAX_STARTING) for route in Route}
         self._closed = False
+        self._absent: defaultdict[str, set[str]] = defaultdict(set)
+        """The program directories that each node turned out to lack, by node ID."""
 
     @property
     def has_ended(self) -> bool:
@@ -101,6 +104,27 @@ class RelayRun:
 
         ``on_stall`` is called if the task is running but cannot reach the manager right away.
         """
+        while True:
+            with self.noting_absent(node):
+                return await self._connect(node, image, route, on_stall)
+
+    @contextlib.contextmanager
+    def noting_absent(self, node: Node) -> Iterator[None]:
+        """Suppresses a new ``DirectoryMissing``. The node's later tasks do not mount that directory, so try again.
+
+        Only a rejected task reveals that a node lacks a directory such as ``/lib64``.
+        """
+        known = set(self._absent[node.id])
+        try:
+            yield
+        except DirectoryMissing as error:
+            if error.directory in known:
+                raise
+            self._absent[node.id].add(error.directory)
+
+    async def _connect(
+        self, node: Node, image: str, route: Route, on_stall: Callable[[], None]
+    ) -> tuple[StartedService, SSHClientConnection, dict[str, str]]:
         rendezvous, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
         # The task identifies itself with a random token, so that no other client can even trigger a login attempt.
         token, public = secrets.token_hex(16), self.key.export_public_key().decode().strip()
@@ -129,8 +153,10 @@ class RelayRun:
 
         The service is removed in the background when the ``with`` block ends.
         """
-        config, name = await self._entry(node), self.new_name()
-        spec = specs.service(name, self.labels, node=node, image=image, network=network, config=config, args=command)
+        config, name, absent = await self._entry(node), self.new_name(), self._absent[node.id]
+        spec = specs.service(
+            name, self.labels, node=node, image=image, network=network, config=config, args=command, absent=absent
+        )
         creating = self.spawn(self._create("services", spec))
         try:
             yield StartedService(await asyncio.shield(creating), name)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import base64
 import secrets
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from backends.api import Json
 from backends.model import Node
@@ -25,8 +25,12 @@ SOCKET = "/run/docker.sock"
 HOST_KEY = "host key: "
 #: The line that a relay task logs if it has not reached the manager yet, and the seconds that it then keeps trying.
 STALLED, CONNECT_SECONDS = "stalled", 6
-#: sshd needs these to drop privileges and to end its unprivileged child.
-_CAPABILITIES = ("CAP_SETUID", "CAP_SETGID", "CAP_SYS_CHROOT", "CAP_KILL")
+#: sshd needs these to drop privileges and to end its unprivileged child. Red Hat's sshd also refuses a login if it
+#: cannot write an audit record.
+_CAPABILITIES = ("CAP_SETUID", "CAP_SETGID", "CAP_SYS_CHROOT", "CAP_KILL", "CAP_AUDIT_WRITE")
+#: The node's directories that a task mounts. Mounting ``/`` instead would require a root mount with shared propagation,
+#: and would expose more of the node.
+PROGRAM_DIRECTORIES = ("/usr", "/bin", "/sbin", "/lib", "/lib64")
 #: Small enough for WireGuard and cloud networks, which would drop large packets with Docker's default MTU.
 _OVERLAY_MTU = 1280
 
@@ -125,15 +129,6 @@ def _tmpfs(target: str) -> Json:
     return {"Type": "tmpfs", "Target": target, "TmpfsOptions": {"Mode": 0o755, "SizeBytes": 1 << 20}}
 
 
-def _program_directories(node: Node) -> tuple[str, ...]:
-    """Returns the node's program and library directories, to bind-mount into dnet-tui's temporary task on that node.
-
-    All of the directories must exist, or the task fails to start. Mounting ``/`` instead would require a root mount
-    with shared propagation, and would expose more of the node.
-    """
-    return ("/usr", "/bin", "/sbin", "/lib", *(["/lib64"] if node.architecture == "x86_64" else []))
-
-
 def _own_directories(root: str) -> list[Json]:
     return [*(_tmpfs(f"{root}/{name}") for name in ("etc", "run", "var")), _bind("/var/run/docker.sock", root + SOCKET)]
 
@@ -184,10 +179,12 @@ def service(
     network: str,
     config: tuple[str, str],
     args: Sequence[str],
+    absent: Collection[str] = (),
 ) -> Json:
     """Returns the spec of a service that runs a command once on one node, using programs mounted from that node.
 
     ``args`` is the command. The entrypoint executable comes from a swarm config, given in ``config`` as (ID, name).
+    ``absent`` holds the ``PROGRAM_DIRECTORIES`` that the node lacks; it would reject a task that mounts one.
 
     Docker requires an image, but no code from ``image`` runs. The entrypoint immediately calls ``chroot`` into the
     directory that holds the mounts. That directory has a random name, so a malicious image cannot plant files in it.
@@ -215,7 +212,7 @@ def service(
             }
         ],
         "Mounts": [
-            *(_bind(directory, root + directory) for directory in _program_directories(node)),
+            *(_bind(directory, root + directory) for directory in PROGRAM_DIRECTORIES if directory not in absent),
             *(_bind(device, root + device, ReadOnly=False) for device in ("/dev/null", "/dev/urandom")),
             *_own_directories(root),
         ],

@@ -67,6 +67,7 @@ for variable in $(env | sed -nE "s/^($passed)=.*/\1/p"); do set -- -e "$variable
   while kill -0 $$; do sleep 1; done
   $docker kill --signal HUP $name
 ) </dev/null >/dev/null 2>&1 &
-# Without a log driver, what is on screen is not written to Docker's log. SELinux would deny the socket.
-exec $docker run --rm --name $name --log-driver none --security-opt label=disable \
+# Without a log driver, what is on screen is not written to Docker's log. SELinux would deny the socket,
+# and so would userns-remap.
+exec $docker run --rm --name $name --log-driver none --security-opt label=disable --userns host \
   -v /var/run/docker.sock:/var/run/docker.sock "$@"

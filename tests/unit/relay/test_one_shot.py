@@ -12,23 +12,24 @@ import zlib
 import pytest
 
 from backends.errors import BackendError
+from backends.model import Node, SwarmMembership
 from backends.relay import one_shot
+from backends.relay import run as runs
 from backends.relay.run import StartedService
 
 
-class RelayRun:
+class RelayRun(runs.RelayRun):
     """Stands in for a run whose only task prints ``lines`` and has exited with ``code``."""
 
     has_ended, removed = False, False
 
-    def __init__(self, lines=(), code=1):
-        self.engine, self.labels, self._lines, self._code = self, {}, lines, code
-
-    def new_name(self):
-        return "name"
+    def __init__(self, lines=(), code=1, error=""):
+        super().__init__(self, SwarmMembership())
+        self._lines, self._code, self._error, self.left_out = lines, code, error, []
 
     @contextlib.asynccontextmanager
     async def service(self, node, image, command):
+        self.left_out.append(set(self._absent[node.id]))
         try:
             yield StartedService("id", "name")
         finally:
@@ -39,9 +40,8 @@ class RelayRun:
             yield line
 
     async def call(self, method, path, params):
-        return [
-            {"ID": "t", "Status": {"State": "failed", "ContainerStatus": {"ContainerID": "c", "ExitCode": self._code}}}
-        ]
+        container = {"ContainerID": "c", "ExitCode": self._code}
+        return [{"ID": "t", "Status": {"State": "failed", "Err": self._error, "ContainerStatus": container}}]
 
 
 @pytest.mark.parametrize(("code", "message"), [(1, "exited: the disk is full"), (one_shot.NO_PYTHON, "no Python 3")])
@@ -49,12 +49,27 @@ async def test_output_comes_once_and_in_order_and_ends_with_the_cause(code, mess
     run, output = RelayRun(["1 Yg==", "0 YQ==", "0 YQ==", "1 !", "1 Yg==", "the disk is full"], code), bytearray()
 
     async def read():
-        async for data in one_shot.output(run, None, "image", b""):
+        async for data in one_shot.output(run, Node(id="n"), "image", b""):
             output.extend(data)
 
     with pytest.raises(BackendError, match=message):
         await read()
     assert (output, run.removed) == (b"ab", True)
+
+
+@pytest.mark.parametrize(
+    ("error", "left_out"),
+    [
+        ('invalid mount config for type "bind": bind source path does not exist: /lib64', [set(), {"/lib64"}]),
+        ("invalid bind mount source, source path not found: /sbin", [set(), {"/sbin"}]),
+        ("bind source path does not exist: /var/run/docker.sock", [set()]),
+    ],
+)
+async def test_a_rejected_task_is_repeated_once_without_the_missing_program_directory(error, left_out):
+    run = RelayRun(error=error)
+    with pytest.raises(BackendError, match=error.split()[-1]):
+        await anext(one_shot.output(run, Node(id="n"), "image", b""))
+    assert run.left_out == left_out
 
 
 def test_large_input_fits_into_arguments_and_the_program_suits_old_python():
