@@ -117,3 +117,16 @@ def write_error_message(path: str, error: OSError) -> str:
         f"The state directory {folder} cannot be written: {error.strerror or error}. "
         "Set XDG_STATE_HOME to use another directory."
     )
+
+
+def file_system_type(path: str, mounts: str = "/proc/self/mounts") -> str:
+    """Returns the type of the file system that holds ``path``, such as ``nfs4``; empty if it is unknown."""
+    try:
+        with open(mounts, encoding="utf-8", errors="surrogateescape") as file:
+            types = {fields[1].replace("\\040", " "): fields[2] for fields in map(str.split, file)}
+    except OSError:
+        return ""
+    path = os.path.realpath(path)
+    while path not in types and path != "/":
+        path = os.path.dirname(path)
+    return types.get(path, "")

@@ -15,6 +15,7 @@ from typing import Any
 
 from backends.recording.chunks import MAX_CHUNK, MAX_TIME, Chunk, packed, unpacked
 from backends.recording.errors import DamagedRecording, InvalidContent, NewerRecording, RecordingError, RecordingFull
+from backends.recording.lock import require_local_recorder
 
 #: The version of the format, stored as ``user_version``.
 FORMAT = 1
@@ -75,6 +76,7 @@ class Database:
     def for_reading(cls, path: Path) -> Database:
         """Opens a recording read-only, and verifies its format and schema. Raises ``RecordingError``."""
         if _uses_log(path):  # a recorder may be writing to the file
+            require_local_recorder(path)
             try:
                 return cls(path, "mode=ro")._verified()
             except (DamagedRecording, NewerRecording):

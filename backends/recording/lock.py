@@ -7,7 +7,11 @@ import fcntl
 import os
 from pathlib import Path
 
+from backends.folders import file_system_type
 from backends.recording.errors import RecordingError, RecordingLocked
+
+#: Prefixes of the types of file systems that several machines can mount.
+_SHARED = ("nfs", "cifs", "smb", "ceph", "fuse.", "gfs2", "ocfs2", "lustre", "gpfs", "beegfs", "afs", "9p", "virtiofs")
 
 
 def lock_recording(path: Path) -> int:
@@ -39,3 +43,23 @@ def lock_recording(path: Path) -> int:
         os.ftruncate(handle, 0)
         os.write(handle, f"process {os.getpid()} on {os.uname().nodename}\n".encode())
     return handle
+
+
+def require_local_recorder(path: Path) -> None:
+    """Raises ``RecordingError`` if another machine is writing a recording, through a network file system.
+
+    SQLite's write-ahead log needs shared memory. Even a reader writes to it, which could damage the recording.
+    """
+    if not file_system_type(str(path)).startswith(_SHARED):
+        return
+    flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
+    with contextlib.suppress(OSError), open(os.open(f"{path.resolve()}.lock", flags), "rb") as file:
+        host = os.read(file.fileno(), 100).decode(errors="replace").strip().partition(" on ")[2]
+        try:
+            if host not in ("", os.uname().nodename):
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise RecordingError(
+                f"{path} is being recorded on {host}, and reading it over a network file system could damage it.",
+                hint=f"Read it on {host}, or run `dnet-tui snapshot` there.",
+            ) from None

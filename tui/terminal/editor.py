@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Protocol
 
 from backends import folders
+from backends.folders import file_system_type
 from tui.terminal.handover import discard_input, preserved_modes
 
 #: Editors tried where neither VISUAL nor EDITOR is set.
@@ -164,14 +165,9 @@ def _folder(*, secret: bool) -> Iterator[Path]:
 
 def tmpfs_directory(environ: Mapping[str, str] = os.environ, mounts: Path = Path("/proc/self/mounts")) -> str:
     """Returns a writable directory on tmpfs. Raises ``EditorError`` if there is none."""
-    try:
-        fs_types = {fields[1]: fields[2] for fields in map(str.split, mounts.read_text("utf-8").splitlines())}
-    except OSError:
-        fs_types = {}
     for folder in filter(None, ("/dev/shm", environ.get("XDG_RUNTIME_DIR"))):
         real = Path(folder).resolve()
-        mount = next((str(one) for one in (real, *real.parents) if str(one) in fs_types), "")
-        if fs_types.get(mount) == "tmpfs" and os.access(real, os.W_OK):
+        if file_system_type(folder, str(mounts)) == "tmpfs" and os.access(real, os.W_OK):
             return str(real)
     raise EditorError(
         "No writable tmpfs directory was found, so a secret cannot be opened in an editor; type it into the form."
