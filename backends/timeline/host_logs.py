@@ -54,7 +54,8 @@ END { flush() }
 _LEVEL_OPTIONS = '(log-level"?| -l)[=: ]*"?(warn|error|fatal|panic)| -D | --debug(=true)? |"debug" *: *true'
 #: Arguments: the start and end of the period, its age in minutes, ``sudo -n`` or nothing, the root directory, the two
 #: filters, ``_THIN`` and ``_LEVEL_OPTIONS``. Containers that log to the journal use another transport than the engine.
-#: A syslog file without a recent line may be one that nothing writes any more.
+#: A syslog file without a recent line may be one that nothing writes any more. Without a known PID file, the
+#: engine is root's dockerd outside any container. ``hidepid`` may hide its command line.
 _SCRIPT = f"""
 export LC_ALL=C PATH="$PATH:/usr/bin:/bin";
 since=$1 until=$2 minutes=$3 sudo=$4 logs=$5/var/log config=$5/etc/docker/daemon.json thin=$8;
@@ -97,10 +98,17 @@ read_log() {{
     fi;
   fi;
 }};
-pid=$(cat "$5/var/run/docker.pid" 2>/dev/null);
-options=$(cat "/proc/${{pid:-0}}/cmdline" 2>/dev/null | tr -c " -~" " ");
-case $options in *--config-file*) config=${{options#*--config-file?}}; config=${{config%% *}};; esac;
-{{ echo "$options"; [ ! -e "$config" ] || show "$config"; }} | tr -c " -~" " " | grep -ioE "$9" | sed "s/^/option /";
+engines() {{
+  grep -hs . "$1"/var/run/docker.pid "$1"/var/run/snap.docker*/docker.pid;
+  grep -lsx dockerd "$1"/proc/[0-9]*/comm | while read -r file; do file=${{file%/comm}};
+    [ "$(grep -csE "^(Uid:.0|NSpid:.[0-9]+$)" "$file/status")" != 2 ] || echo "${{file##*/}}"; done;
+}};
+options=; for pid in $(engines "$5"); do
+  options=$(cat "/proc/$pid/cmdline" 2>/dev/null | tr -c " -~" "|"); [ -z "$options" ] || break; done;
+case $options in *--config-file*) config=${{options##*--config-file?}}; config=${{config%%"|"*}};
+  case $config in /*) ;; *) config=/proc/$pid/cwd/$config;; esac;;
+"") [ ! -e "$5/var/run/snap.docker/docker.pid" ] || config=$5/var/snap/docker/current/config/daemon.json;; esac;
+{{ echo "$options"; [ ! -e "$config" ] || show "$config"; }} | tr -c " -z" " " | grep -ioE "$9" | sed "s/^/option /";
 for as in "" "$sudo"; do start=$(journal | head -n 1 | cut -d " " -f 1); [ -z "$start" ] || break; done;
 read_log engine "$6" 190000 " (docker.)?dockerd[^a-z]" "docker.log daemon.log syslog messages"
   _TRANSPORT=stdout SYSLOG_IDENTIFIER=dockerd SYSLOG_IDENTIFIER=docker.dockerd;
@@ -147,7 +155,7 @@ def log_command(since: float, until: float, now: float, *, sudo: bool, root: str
     """Returns the shell command that prints a node's boot time, and its dockerd and kernel logs for a period.
 
     ``since``, ``until`` and ``now`` must be times on the node's clock. ``sudo`` allows the command to use sudo for logs
-    that the user cannot read. ``root`` is put in front of the paths ``/var/log`` and ``/etc/docker``.
+    that the user cannot read. ``root`` is put in front of the paths that the command searches.
     """
     script, thin = (" ".join(text.split()) for text in (_SCRIPT, _THIN))
     period = max(0, int(since)), int(until) + 1, int(max(0, now - since) / 60) + 2

@@ -36,7 +36,7 @@ class LogMessage(Value, frozen=True, kw_only=True):
 
 #: Extended regular expressions for grep and awk, without backslashes. They select a superset of what is recognized.
 ENGINE_FILTER = (
-    'msg"?[=:]"(Starting up|Processing signal .(terminated|interrupt)|fatal task error|restarting container'
+    'msg"?[=:]"(Starting up|Processing signal .(terminated|interrupt)|fatal task error|[Rr]estarting container'
     "|heartbeat to manager|heartbeat expiration for [a-z]+ [a-z0-9]+|worker [a-z0-9]+ was successfully registered"
     "|raft.node: [0-9a-f]+ (elected|changed|lost) leader)|[Nn]o space left on device"
 )
@@ -50,7 +50,7 @@ _ENGINE_MESSAGES = tuple(
         (Topic.ENGINE_STARTED, r"Starting up$"),
         (Topic.ENGINE_STOPPING, r"Processing signal '(terminated|interrupt)'"),
         (Topic.TASK_ERROR, r"fatal task error$"),
-        (Topic.CONTAINER_RESTARTED, r"restarting container$"),
+        (Topic.CONTAINER_RESTARTED, r"[Rr]estarting container$"),  # before Docker 29.3, only in debug mode
         (Topic.HEARTBEAT_FAILED, r"heartbeat to manager .* failed$"),
         (Topic.HEARTBEAT_EXPIRED, r"heartbeat expiration for (node|worker) (?P<about_node>\w+)"),
         (Topic.REGISTERED, r"worker (?P<about_node>\w+) was successfully registered"),
@@ -74,6 +74,8 @@ _TEXT_FIELD = re.compile(r'([\w.]+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
 _JSON_FIELD = re.compile(r'"([\w.]+)":(?:"((?:[^"\\]|\\.)*)"|([\w.-]*))')
 #: The IDs at the end of a line whose middle was cut out, so that its quotes may not pair up.
 _TRAILING_ID = re.compile(r'[ ,]"?((?:service|task)\.id)"?[=:]"?(\w+)')
+#: Before Docker 29.3, a container's exit code is logged as the first member of a struct.
+_EXIT_STATUS = re.compile(r'(?: exitStatus="\{|"exitStatus":\{"ExitCode":)(-?\d+)')
 #: ENOSPC also reports exhausted cgroups and inotify watches.
 _NOT_A_DISK = re.compile(r"cgroup|inotify|watch|keyring|/dev/shm|/dev/mqueue", re.IGNORECASE)
 
@@ -93,6 +95,8 @@ def engine_message(line: str) -> LogMessage | None:
         fields.setdefault(name, re.sub(r'\\(["\\])', r"\1", quoted) or bare)
     if " ... " in line:
         fields.update(_TRAILING_ID.findall(line))
+    if status := _EXIT_STATUS.search(line):
+        fields.setdefault("exitCode", status[1])
     for topic, pattern in _ENGINE_MESSAGES:
         if match := pattern.match(fields.get("msg", "")):
             return LogMessage(topic=topic, fields=fields | match.groupdict(""))

@@ -19,6 +19,7 @@ from backends.wire import rfc3339
 
 NOW = float(int(time.time()))
 HOST = os.uname().nodename
+WARN = '{"log-level": "warn"}'
 _TOOLS = ("sh", "sed", "uname", "date", "grep", "awk", "tail", "head", "cut", "ls", "find", "cat", "gzip", "tr")
 
 
@@ -122,6 +123,48 @@ def test_a_log_level_above_info_makes_the_log_incomplete(tools: Path, options: s
         log = read(tools, {"docker.log": [crash(NOW - 60)]}).engine
 
     assert (log.level, log.start, len(log.lines)) == (level, None if level else NOW - 60, 1)
+
+
+@pytest.mark.parametrize(
+    ("files", "level"),
+    [
+        ({"var/run/snap.docker/docker.pid": "PID"}, "error"),
+        ({"var/run/snap.docker_2/docker.pid": "PID", "var/run/docker.pid": "0"}, "error"),
+        ({"var/run/snap.docker/docker.pid": "0", "var/snap/docker/current/config/daemon.json": WARN}, "warn"),
+        ({"proc/PID/comm": "dockerd\n", "proc/PID/status": "Uid:\t0\t0\nNSpid:\tPID\n"}, "error"),
+        ({"proc/PID/comm": "dockerd\n", "proc/PID/status": "Uid:\t0\t0\nNSpid:\tPID\t1\n"}, ""),
+        ({"proc/PID/comm": "dockerd\n", "proc/PID/status": "Uid:\t1000\t1000\nNSpid:\tPID\n"}, ""),
+    ],
+    ids=["snap", "stale PID file", "hidepid", "any PID file", "in a container", "rootless"],
+)
+def test_the_log_level_is_found_wherever_the_engine_has_its_files(
+    tools: Path, files: dict[str, str], level: str
+) -> None:
+    argv = ["sh", "-c", "echo; read line", "--config-file=my config.json", "--icc"]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=tools.parent) as dockerd:
+        dockerd.stdout.readline()
+        for name, text in (files | {"my config.json": '{"log-level": "error"}'}).items():
+            path = tools.parent / name.replace("PID", str(dockerd.pid))
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text.replace("PID", str(dockerd.pid)))
+
+        assert read(tools, {"docker.log": [crash(NOW - 60)]}).engine.level == level
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        'time="TIME" level=info msg="restarting container" container=c1 exitCode=3',
+        'time="TIME" level=debug msg="Restarting container" container=c1 exitStatus="{3 false 2026-01-01 10:00:00}"',
+        '{"container":"c1","exitStatus":{"ExitCode":3,"ExitedAt":"2026"},"msg":"Restarting container","time":"TIME"}',
+    ],
+)
+def test_a_container_restart_is_read_in_each_engines_wording(tools: Path, line: str) -> None:
+    (logged,) = read(tools, {"docker.log": [line.replace("TIME", rfc3339.render(NOW))]}).engine.lines
+    message = engine_message(logged.text)
+
+    assert message.topic is Topic.CONTAINER_RESTARTED
+    assert (message.fields["container"], message.fields["exitCode"]) == ("c1", "3")
 
 
 def test_a_night_long_crash_loop_is_thinned_but_counted(tools: Path) -> None:
