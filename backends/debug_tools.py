@@ -29,7 +29,7 @@ _COPY_NAME_FILES = (
     '[ "$(stat -c %s "$from")" -le 1048576 ] || echo "dnet-tui: only the first 1024 KiB of /etc/$file are used"; '
     "done; umount /tmp ) >&2 2>/dev/null; "
 )
-_EXEC = 'PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin; [ $# -gt 0 ] || set -- "${SHELL:-sh}"; exec "$@"'
+_EXEC = 'PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin:/snap/bin; [ $# -gt 0 ] || set -- "${SHELL:-sh}"; exec "$@"'
 
 
 async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:

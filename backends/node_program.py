@@ -131,7 +131,7 @@ METRICS = Part("metrics", "protocol procfs metrics", "enum, json, resource, zlib
 PORT_TEST = Part("port test", "protocol server ports", "json, typing, zlib", "optional")
 PROBE = Part(
     "network probe",
-    "protocol procfs server tables ports namespaces netlink routing sending dockerd firewall reading sniffing "
+    "protocol procfs server tables ports files dockerd namespaces netlink routing sending firewall reading sniffing "
     "following capturing web probe",
     "ctypes, json, zlib",
     "required",

@@ -181,7 +181,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
     )
     cluster.set_findings(tuple(findings))
     port_checks = {(view.name(a), view.name(b), port): result for (a, b, port), result in measured.port_checks.items()}
-    accesses = (_outcome(probes.outcome(one), measured) for one in view.access.values())
+    accesses = (_outcome(probes.outcome(one), measured) for one in view.reported_access())
     return DoctorReport(
         tuple(faults),
         tuple(_passed_checks(view, measured, {fault.cause for fault in faults}, routes)),

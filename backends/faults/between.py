@@ -100,7 +100,7 @@ def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, e
     Docker restart as its fix.
     """
     return missing_module(view, nodes, "esp4", "encrypted networks do not work there", evidence) or replace(
-        fault, fix="systemctl restart docker"
+        fault, fix=view.restart_command(fault.fix_on)
     )
 
 

@@ -16,9 +16,14 @@ def in_netns(enter: str, command: str) -> str:
     return f"{enter} {command}"
 
 
-def in_overlay(network_id: str, command: str) -> str:
+def in_named(netns_dir: str, name: str, command: str) -> str:
+    """Returns a shell line that runs ``command`` in one of the engine's namespaces, such as ``ingress_sbox``."""
+    return in_netns(quoting.command_line("nsenter", f"--net={netns_dir}/{name}"), command)
+
+
+def in_overlay(netns_dir: str, network_id: str, command: str) -> str:
     """Returns a shell line that runs ``command`` in the network namespace of an overlay network.
 
     Docker names that namespace ``<number>-<first 10 characters of the network ID>``, so a glob finds it.
     """
-    return in_netns(f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network_id[:10])})", command)
+    return in_netns(f"nsenter --net=$(ls {quoting.quote(netns_dir)}/*-{quoting.quote(network_id[:10])})", command)

@@ -90,7 +90,7 @@ async def run_fix(changer: Changer, fix: ShellFix, method: PrivilegeMethod) -> F
 async def _execute(cluster: Cluster, fix: ShellFix, method: PrivilegeMethod) -> FixResult:
     # The script goes to standard input, so that the user's login shell does not parse it.
     run = command_line("exec", shell_for(fix.command), "-ec", fix.command)
-    script = f'PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"; export PATH; cd /; {run} </dev/null 2>&1\n'
+    script = f'PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin:/snap/bin"; export PATH; cd /; {run} </dev/null 2>&1\n'
     output, code, problem, started = b"", None, "", False
     try:
         async with (

@@ -87,7 +87,7 @@ def with_stale_record_fix(
     advice = f"{announcer} ran that task; if the record remains after the fix, restart Docker on {name} too"
     if announcer == name:
         advice = "if the record comes back, another node still announces it: restart Docker there"
-    return replace(fault, fix="systemctl restart docker", fix_on=announcer, evidence=(*fault.evidence, advice))
+    return replace(fault, fix=view.restart_command(announcer), fix_on=announcer, evidence=(*fault.evidence, advice))
 
 
 def _service_at(view: NetworkState, address: str, network: Network) -> Service | None:

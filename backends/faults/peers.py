@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import compress, islice
 
 from backends.faults.between import blocking_rule
-from backends.faults.entering import in_overlay
+from backends.faults.entering import in_named, in_overlay
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.view import NetworkState
 from backends.firewall.matching import within
@@ -34,14 +34,14 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
     reported: set[frozenset[str]] = set()
     for (node_id, network_id), local_network in view.networks.items():
         peers = {peer.address for peer in local_network.peers}
-        if not peers or not _is_established(view, local_network, node_id):
+        if not peers or not view.is_established(local_network, node_id):
             continue
         for other in view.snapshot.nodes.values():
             address, pair = view.address(other.id), frozenset((node_id, other.id))
             if other.id == node_id or other.state != "ready" or pair in reported or address in peers:
                 continue
             attached = (other.id, network_id) in view.networks
-            if not attached or not address or not _is_established(view, local_network, other.id):
+            if not attached or not address or not view.is_established(local_network, other.id):
                 continue  # it is not on that network, or has just joined
             reported.add(pair)
             yield gossip_lost(view, node_id, other.id, local_network)
@@ -49,7 +49,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         network = view.snapshot.networks.get(network_id)
         if network is None or not any(one.kind == "vxlan" for one in overlay.interfaces):
             continue
-        if not _is_established(view, network, node_id):
+        if not view.is_established(network, node_id):
             continue  # its peer entries are still propagating
         off = [_interface_fault(view, network, node_id, one) for one in overlay.interfaces if _is_down(one)]
         settled = {"", *(address for _, address in view.settled_tasks(network))}
@@ -71,20 +71,16 @@ def _interface_fault(view: NetworkState, network: Network, node_id: str, link: r
     held = view.nodes[node_id].held if node_id in view.nodes else ()
     cause = FaultCause.INTERFACE_TAKEN_OVER if link.up else FaultCause.INTERFACE_DOWN
     message = f"{link.name} of {network.name} on {name} is {state}: {effect}."
-    fix = in_overlay(network.id, command_line("ip link set", link.name, *(("master", "br0") if link.up else ("up",))))
+    folder, setting = view.dockerd(node_id).netns_dir, ("master", "br0") if link.up else ("up",)
+    fix = in_overlay(folder, network.id, command_line("ip link set", link.name, *setting))
     address = next((ip for _, ip, peer in held if peer == link.index), link.name) if link.kind == "veth" else ""
     if link.kind == "vxlan" and not link.up:  # the kernel has flushed the entries of all other nodes
         others = [(id, one) for (id, on), one in view.networks.items() if on == network.id and id != node_id]
         remote = [(id, end.ipv4.partition("/")[0]) for id, one in others for end in one.endpoints if end.ipv4]
         entries = [line for other, ip in remote for line in _entry_commands(view, network, other, ip)]
-        fix = in_overlay(network.id, "; ".join((command_line("ip link set", link.name, "up"), *entries)))
-        fix = fix if len(remote) <= _MAX_RESTORED else "systemctl restart docker"
+        fix = in_overlay(folder, network.id, "; ".join((command_line("ip link set", link.name, "up"), *entries)))
+        fix = fix if len(remote) <= _MAX_RESTORED else view.restart_command(name)
     return node_fault(cause, name, message, fix, network=network.id, address=address)
-
-
-def _is_established(view: NetworkState, network: Network, node_id: str) -> bool:
-    """Returns whether a node has been on an overlay network long enough to have learned of the other nodes on it."""
-    return network.ingress or any(task.node_id == node_id for task, _ in view.settled_tasks(network))
 
 
 def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Network) -> NetworkFault:
@@ -156,7 +152,7 @@ def _cache_flushes(view: NetworkState, network: Network, node_id: str, address: 
     """Yields commands that remove ``address`` from the ARP caches of a node's containers and load balancer."""
     for namespace, own, _ in view.nodes[node_id].held if node_id in view.nodes else ():
         if "-" not in namespace and any(within(own, subnet) for subnet in network.subnets):
-            yield command_line("nsenter", f"--net=/run/docker/netns/{namespace}", "ip", "neigh", "flush", "to", address)
+            yield in_named(view.dockerd(node_id).netns_dir, namespace, command_line("ip neigh flush to", address))
 
 
 def mac_address(view: NetworkState, network_id: str, node_id: str, address: str) -> str:
@@ -175,7 +171,8 @@ def stale_entries(
     """
     overlay = view.overlays[node_id, network.id]
     name, other, other_address = view.name(node_id), view.name(other_id), view.data_address(other_id)
-    file = f"/run/docker/netns/{network.id[:10]}"
+    folder = view.dockerd(node_id).netns_dir
+    file = f"{folder}/{network.id[:10]}"
     expected_mac = mac_address(view, network.id, other_id, address)
     actual_mac, sent = overlay.neighbours.get(address), overlay.forwarding.get(expected_mac)
     if other_id not in view.nodes and sent and sent not in map(view.address, view.snapshot.nodes):
@@ -194,7 +191,7 @@ def stale_entries(
     else:
         return
     wrong = (actual_mac != expected_mac, bool(other_address) and sent != other_address)
-    fix = in_overlay(network.id, "; ".join(compress(_entry_commands(view, network, other_id, address), wrong)))
+    fix = in_overlay(folder, network.id, "; ".join(compress(_entry_commands(view, network, other_id, address), wrong)))
     if actual_mac not in (None, expected_mac):
         fix = "; ".join((fix, *islice(_cache_flushes(view, network, node_id, address), _MAX_RESTORED)))
     where, evidence, networks = FaultLocation(name, name, other), (entry, f"{show} in {file}"), frozenset({network.id})

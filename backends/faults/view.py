@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections import Counter
 from collections.abc import Awaitable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TypeAlias, TypeVar
 
 from backends.cluster_api import Cluster
@@ -15,6 +15,7 @@ from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.probe import responses
 from backends.probe.one_shot import OneShotProbes
 from backends.probe.probes import NodeAccess, NodeProbePool, PrivilegeMethod
+from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.swarm_ports import data_path_port
 
@@ -62,6 +63,32 @@ class NetworkState:
         """Returns the name to show for a node. Nodes that share a hostname get distinct names."""
         names = relations(self.snapshot).node_names
         return names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
+
+    def dockerd(self, node_id: str) -> responses.DockerdLayout:
+        """Returns the paths and names of a node's engine, or Docker's defaults if the node was not read."""
+        return self.nodes.get(node_id, responses.NodeNetState()).dockerd
+
+    def restart_command(self, name: str) -> str:
+        """Returns the shell command that restarts the engine of the node with this display name."""
+        node_id = next((id for id in self.nodes if self.name(id) == name), "")
+        return command_line("systemctl restart", self.dockerd(node_id).unit)
+
+    def reported_access(self) -> Iterator[NodeAccess]:
+        """Yields ``access`` for a report. A node whose overlay namespaces were not found counts as not inspected."""
+        overlays = [one for one in self.snapshot.networks.values() if one.driver == "overlay"]
+        for id, access in self.access.items():
+            node, dockerd = self.snapshot.nodes.get(id), self.dockerd(id)
+            is_blind = not dockerd.has_namespaces and node is not None and node.state == "ready"
+            if is_blind and any(self.is_established(one, id) for one in overlays):
+                problem = f"Docker's network namespaces were not found in {dockerd.netns_dir}"
+                hint = "Its overlay networks were not checked. If dockerd's exec-root was changed, restart Docker."
+                yield replace(access, method=None, problem=problem, hint=hint)
+            else:
+                yield access
+
+    def is_established(self, network: Network, node_id: str) -> bool:
+        """Returns whether a node has been on an overlay network long enough to have learned of its other nodes."""
+        return network.ingress or any(task.node_id == node_id for task, _ in self.settled_tasks(network))
 
     def address(self, node_id: str) -> str:
         """Returns the IP address that a node uses for gossip, and by default for overlay traffic.

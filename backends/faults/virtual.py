@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from backends.faults.entering import in_named
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.names import with_stale_record_fix
 from backends.faults.view import NetworkState, balancer_of
 from backends.model import Network, Service
-from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
@@ -27,9 +27,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         name, namespace = view.name(node_id), balancer_of(network)
         if not balancer.forwards:
             message = f"The load balancer of {network.name} on {name} does not forward: virtual IPs time out there."
-            fix = command_line(
-                "nsenter", f"--net=/run/docker/netns/{namespace}", "sysctl", "-w", "net.ipv4.ip_forward=1"
-            )
+            fix = in_named(view.dockerd(node_id).netns_dir, namespace, "sysctl -w net.ipv4.ip_forward=1")
             evidence = (f"net.ipv4.ip_forward is 0 in {namespace}", "the task IPs still respond")
             yield node_fault(FaultCause.VIP_FORWARDING, name, message, fix, *evidence, network=network_id)
         for service in relations(view.snapshot).services_on(network):
@@ -53,7 +51,7 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
             yield fault(
                 FaultCause.VIP_WITHOUT_TASKS,
                 f"{start} has no backends, although tasks are running.",
-                fix="systemctl restart docker",
+                fix=view.restart_command(name),
                 fix_on=name,
                 evidence=(f"ipvsadm -L in {balancer_of(network)} lists no backends",),
             )

@@ -134,7 +134,7 @@ def _unwatched(journey: Journey, last: Transit) -> PathNamespace | None:
     watched = (one for one in journey.captures if one.node_id == space.node_id)
     if name is None or any(address in journey.addresses(one) for one in watched):
         return None
-    return PathNamespace(space.node_id, name, space.node, f"the container with {address}")
+    return PathNamespace(space.node_id, name, space.node, f"the container with {address}", space.netns_dir)
 
 
 async def _capture(probes: NodeProbePool, plan: FollowPlan) -> Journey | None:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import groupby
 from typing import NamedTuple
 
-from backends.faults.entering import in_netns, in_overlay
+from backends.faults.entering import in_named, in_netns, in_overlay
 from backends.firewall.owners import DOCKER_BRIDGE
 from backends.model.network import LAN_DRIVERS
 from backends.probe.packet_responses import LinkDetails, NamespaceCapture, PacketSighting
+from backends.probe.responses import DockerdLayout
 from backends.quoting import command_line
 
 #: Lengths of the names that Docker gives to the namespaces of overlays and of containers.
@@ -30,13 +31,14 @@ class PathNamespace:
     node: str = field(default="", compare=False)
     label: str = field(default="", compare=False)
     """The namespace's display name, such as ``web.1`` or ``overlay backend``; empty for the node's host namespace."""
+    netns_dir: str = field(default=DockerdLayout().netns_dir, compare=False)
 
     def __str__(self) -> str:
         return f"{self.label} on {self.node}" if self.label else self.node
 
     @property
     def host(self) -> PathNamespace:
-        return PathNamespace(self.node_id, "", self.node)
+        return replace(self, at="", label="")
 
     @property
     def is_balancer(self) -> bool:
@@ -50,9 +52,9 @@ class PathNamespace:
         if not self.at or not command:
             return command
         if self.is_balancer or len(self.at) == _SANDBOX_NAME:
-            return in_netns(command_line("nsenter", f"--net=/run/docker/netns/{self.at}"), command)
+            return in_named(self.netns_dir, self.at, command)
         if len(self.at) == _OVERLAY_NAME:
-            return in_overlay(self.at, command)
+            return in_overlay(self.netns_dir, self.at, command)
         quoted_pid = f"$({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])})"
         return in_netns(f"nsenter -t {quoted_pid} -n", command)
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from backends.on_node import dockerd, netlink
-from backends.on_node.namespaces import read
+from backends.on_node.files import read
 
 #: Maximum characters reported per program and per set. The response may have to fit in a swarm task's 8 MB log.
 _MAX_TEXT, _MAX_SET = 600000, 60000

@@ -8,7 +8,8 @@ import subprocess
 from typing import Any
 
 from backends.on_node import dockerd, firewall, netlink
-from backends.on_node.namespaces import NETNS_DIR, PROCESSES, all_pids, denied_user, enter, read
+from backends.on_node.files import all_pids, denied_user, read
+from backends.on_node.namespaces import PROCESSES, enter
 from backends.on_node.procfs import network_counters, socket_rows, status
 from backends.on_node.sending import ResolverConfig, is_address
 from backends.on_node.tables import ipv4_routes, parse_address, parse_endpoint
@@ -247,6 +248,7 @@ def node() -> "dict[str, Any]":
         "missing": missing,
         "firewall": firewall.rules(),
         "sockets": [one for one in sockets(all_pids()) if one["state"] == "listening"],
+        "dockerd": dockerd.layout(),
         "held": namespace_addresses(),
     }
 
@@ -257,7 +259,7 @@ def namespace_addresses() -> "list[list[Any]]":
     Each entry is ``[namespace name, IP address, interface index of the veth peer]``.
     """
     entries = []  # type: list[list[Any]]
-    for name in sorted(os.listdir(NETNS_DIR))[:_MAX_ITEMS] if os.path.isdir(NETNS_DIR) else []:
+    for name in dockerd.namespaces()[:_MAX_ITEMS]:
         try:
             enter(name)
             links = netlink.links()

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from backends.on_node import netlink
-from backends.on_node.namespaces import read
+from backends.on_node.files import read
 from backends.on_node.netlink import to_address, to_number, to_text
 
 _KINDS = {2: "local", 6: "blackhole", 7: "unreachable", 8: "prohibit", 9: "throw"}

@@ -13,7 +13,7 @@ import struct
 import time
 from typing import Any
 
-from backends.on_node.namespaces import read_in_container
+from backends.on_node.files import read_in_container
 
 #: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: never fragments, and ignores the cached path MTU.
 _DISCOVER, _DISCOVER_6, _PROBE = 10, 23, 3

@@ -10,7 +10,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from backends.on_node.namespaces import PROCESSES, read, read_in_container
+from backends.on_node.files import read, read_in_container
+from backends.on_node.namespaces import PROCESSES
 from backends.on_node.procfs import socket_rows
 from backends.on_node.server import reason, write_part
 from backends.on_node.tables import parse_endpoint

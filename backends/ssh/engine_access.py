@@ -108,6 +108,12 @@ class EngineAccessFinder:
         option = f"--host {shlex.quote(f'unix://{self._socket}')} " if self._explicit_socket else ""
         command = f"docker {option}system dial-stdio"
         reason = await self._try_command("dial-stdio", command)
+        if reason is not None and "not found" in reason:  # Debian adds /snap/bin only to the PATH of login shells
+            snap_reason = await self._try_command("dial-stdio", f"/snap/bin/{command}")
+            if snap_reason is None or "permission denied" in snap_reason.lower():
+                command, reason = f"/snap/bin/{command}", snap_reason
+            else:
+                self.steps.pop()
         if reason is None:
             why = f"Its sshd does not forward {engine if other else 'the socket'}"
             if not engine.startswith("/"):

@@ -63,7 +63,7 @@ def report(evidence: Evidence) -> TraceReport:
     port = f":{listing([str(port) for port in evidence.ports])}" if evidence.ports else ""
     host = f"[{evidence.target.name}]" if port and ":" in evidence.target.name else evidence.target.name
     name = f"{host}{port}{'/udp' if evidence.protocol == 'udp' else ''}"
-    draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.access.values()))
+    draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.reported_access()))
     untested = f"{plural(total - len(pairs), 'other UDP path')} not tested" if total > len(pairs) else ""
     impact = "; ".join(filter(None, (_impact(draft, evidence), untested)))
     remarks = {one.message: one for traced in paths for one in traced.remarks if one != draft.fault}

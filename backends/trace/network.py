@@ -91,7 +91,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
             return pair.lost(pair.fate) if pair.fate is not None else pair.overlay_interface_fault(address)
         if own is not None:
             message = f"Interface {own.name} is down, so {endpoint.name} is disconnected from {network.name}."
-            fix = in_namespace(endpoint, command_line("ip link set", own.name, "up")), pair.node(endpoint)
+            fix = in_namespace(pair, endpoint, command_line("ip link set", own.name, "up")), pair.node(endpoint)
         else:
             message = f"{endpoint.name} has lost its address on {network.name}, {address}."
             fix = pair.restart(endpoint)

@@ -263,7 +263,7 @@ def _balancer(pair: Pair) -> HopOutcome:
     ):
         message = f"The routing mesh on {node} refuses port {port}: Docker's rule that hands it to IPVS is missing."
         hint = "no MARK rule for it was found in the mangle table of ingress_sbox"
-        fix = "systemctl restart docker"
+        fix = pair.view.restart_command(node)
         return pair.fail(BALANCER, FaultCause.DOCKER_RULES_LOST, message, fix, node, hint, node=node)
     if balancer is None or not balancer.targets.get(port):
         return unknown(BALANCER, f"no backends for port {pair.port} were found on {node}")
@@ -349,7 +349,7 @@ def _listener(pair: Pair) -> HopOutcome:
             f"{node} does not forward port {pair.port} to {backends[0].name}: Docker's NAT rule for it is missing."
         )
         return pair.fail(
-            target.LISTENER, FaultCause.DOCKER_RULES_LOST, message, "systemctl restart docker", node, node=node
+            target.LISTENER, FaultCause.DOCKER_RULES_LOST, message, pair.view.restart_command(node), node, node=node
         )
     if backends and fate is not None and fate.delivered and not fate.ended.at:
         message = f"{node} does not forward port {pair.port} for IPv6; the routing mesh supports only IPv4."

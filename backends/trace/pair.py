@@ -259,9 +259,10 @@ class Pair:
                 yield fault
 
 
-def in_namespace(endpoint: TraceEndpoint, command: str) -> str:
+def in_namespace(pair: Pair, endpoint: TraceEndpoint, command: str) -> str:
     """Wraps a command so that it runs in a container's network namespace."""
-    return PathNamespace(endpoint.node_id, endpoint.id).command(command)
+    netns_dir = pair.view.dockerd(endpoint.node_id).netns_dir
+    return PathNamespace(endpoint.node_id, endpoint.id, netns_dir=netns_dir).command(command)
 
 
 def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutcome:

@@ -92,7 +92,7 @@ def no_source_port(pair: Pair, call: responses.ConnectResult, fate: PacketFate |
     inside, node = pair.view.containers.get(pair.a.id), pair.node(pair.a)
     held = sum(one.count for one in (inside.sockets if inside else ()) if one.remote == call.host)
     message = f"{pair.a.name} has run out of source ports for connections to {call.host}, port {call.port}."
-    fix = in_namespace(pair.a, "sysctl -w net.ipv4.ip_local_port_range='10000 60999'")
+    fix = in_namespace(pair, pair.a, "sysctl -w net.ipv4.ip_local_port_range='10000 60999'")
     count = f"it has {plural(held, 'connection')} to that address; it may leak them" if held else ""
     return pair.fault(FaultCause.KERNEL_SETTING, message, fix, node, call.result, count, node=node)
 
@@ -251,7 +251,10 @@ def _stale(pair: Pair) -> NetworkFault | None:
         return None
     message = f"{pair.a.name} has cached the wrong MAC address for {pair.b.name} ({pair.address})."
     detail = f"its neighbour entry is {actual_mac}, {pair.b.name} has {expected_mac}"
-    fix, node = in_namespace(pair.a, command_line("ip neigh flush to", pair.address, "nud", "all")), pair.node(pair.a)
+    fix, node = (
+        in_namespace(pair, pair.a, command_line("ip neigh flush to", pair.address, "nud", "all")),
+        pair.node(pair.a),
+    )
     return pair.fault(FaultCause.STALE_NEIGHBOUR, message, fix, node, detail, node=node)
 
 

@@ -109,18 +109,21 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
     nodes += [id for id in path.via if id not in nodes]
     ids = {id for one in ends for id in one.addresses}
     overlays = [one for id, one in view.snapshot.networks.items() if id in ids and one.driver == "overlay"]
-    spaces = [PathNamespace(one.node_id, one.id, view.name(one.node_id), one.name) for one in ends if len(one.id) == 64]
+
+    def namespace(node_id: str, at: str = "", label: str = "") -> PathNamespace:
+        return PathNamespace(node_id, at, view.name(node_id), label, view.dockerd(node_id).netns_dir)
+
+    spaces = [namespace(one.node_id, one.id, one.name) for one in ends if len(one.id) == 64]
     for node_id in nodes:
-        name = view.name(node_id)
-        spaces.append(PathNamespace(node_id, "", name))
+        spaces.append(namespace(node_id))
         for network in overlays:
-            spaces.append(PathNamespace(node_id, network.id[:10], name, f"overlay {network.name}"))
-            spaces.append(PathNamespace(node_id, balancer_of(network), name, f"the load balancer of {network.name}"))
+            spaces.append(namespace(node_id, network.id[:10], f"overlay {network.name}"))
+            spaces.append(namespace(node_id, balancer_of(network), f"the load balancer of {network.name}"))
     servers = {address: one.node_id for one in (*candidates, *ends[1:]) for address in _all_addresses(evidence, one)}
     if path.receiver is not None:
         servers[path.address] = path.receiver.node_id
     spaces = [one for one in dict.fromkeys(spaces) if one.node_id in nodes]
-    client = PathNamespace(a.node_id, a.id, view.name(a.node_id))
+    client = namespace(a.node_id, a.id)
     call = evidence.connected.get((a.name, path.address, path.port))
     is_intermittent = path.port == -SMALL or (call is not None and call.result == "open")
     used = evidence.shared(a, path.receiver)[:1] if path.receiver is not None else overlays

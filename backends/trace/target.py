@@ -76,7 +76,8 @@ def check_task(pair: Pair) -> HopOutcome:
         if age < _STARTING and last_failed(pair.snapshot, service) is not None:
             return failed(TASK, not_running(pair, service))  # the next attempt of a task that keeps failing
         message = f"{name} has been {starting.state} on {node} for {age:.0f} s and is not running yet."
-        hints = ("run :doctor to check that node", see("journalctl -u docker --since -5min", node))
+        log = command_line("journalctl -u", pair.view.dockerd(starting.node_id).unit, "--since", "-5min")
+        hints = ("run :doctor to check that node", see(log, node))
         return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, message, "", "", *hints, node=node)
     return failed(TASK, not_running(pair, service))
 

@@ -95,7 +95,7 @@ def test_links_are_followed_within_the_container(etc: Path) -> None:
 
 
 def test_kernel_file_reads_are_limited() -> None:
-    from backends.on_node import namespaces
+    from backends.on_node import files
 
     assert len(procfs.content("/dev/zero", limit=4000)) == 65536
-    assert len(namespaces.read("/dev/zero", 1 << 20)) == 1 << 20
+    assert len(files.read("/dev/zero", 1 << 20)) == 1 << 20

@@ -574,6 +574,27 @@ async def test_phase_changes_are_reported_during_prompt(tmp_path: Path, engine: 
         assert phases[-1] is LinkPhase.UP
 
 
+async def test_the_snaps_docker_cli_is_found_outside_the_path(tmp_path: Path, engine: str) -> None:
+    commands = {
+        "docker system dial-stdio": prints(stderr="bash: docker: command not found", status=127),
+        "/snap/bin/docker system dial-stdio": dial_stdio(engine),
+        "sh -c": prints(stdout=FACTS),
+    }
+    async with ssh_host(Rules(no_auth=True, commands=commands)) as host:
+        host.known(tmp_path)
+
+        async def resolve() -> Resolution:
+            return Resolution((host.target(tmp_path),))
+
+        transport = SshNodeLink(resolve, pool := SshPool(), endpoint="ssh://worker")
+        try:
+            await transport.open()
+            assert transport.access_status.access_method == "ssh, dial-stdio"
+        finally:
+            await transport.close()
+            await pool.close()
+
+
 async def test_retry_picks_up_changed_settings(tmp_path: Path, engine: str) -> None:
     # GIVEN a working login without access to the engine
     refused = {"docker system dial-stdio": prints(stderr=DENIED, status=1), "sh -c": prints(stdout=FACTS)}
