@@ -16,6 +16,7 @@ from backends.change.steps import image_segments, segment
 from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.model import Container, Image, Service
+from backends.model.service import is_pinned
 from backends.state.wording import short_image
 
 #: Registry timeout in seconds, and the number of concurrent requests.
@@ -38,6 +39,7 @@ class ImageComparison:
 async def compare(cluster: Cluster, objects: Collection[Service | Container | Image]) -> tuple[ImageComparison, ...]:
     """Compares the images in use with the images that their tags currently point to in the registries."""
     gate = asyncio.Semaphore(_CONCURRENCY)
+    lookups: dict[str, asyncio.Task[str]] = {}  # one for each tag, because registries count them
 
     async def compare_one(obj: Service | Container | Image) -> ImageComparison:
         name = (obj.moving_tag or obj.name) if isinstance(obj, Image) else obj.name
@@ -47,7 +49,9 @@ async def compare(cluster: Cluster, objects: Collection[Service | Container | Im
                 used, problem = await _digests(cluster, obj, image)
                 if not used:
                     return ImageComparison(name, image, problem=problem)
-                return ImageComparison(name, image, newer=await _registry_digest(cluster, image) not in used)
+                if image not in lookups:
+                    lookups[image] = asyncio.create_task(_registry_digest(cluster, image))
+                return ImageComparison(name, image, newer=await lookups[image] not in used)
         except BadCommand as error:
             return ImageComparison(name, image, problem=error.errors[0].message.rstrip("."))
         except BackendError as error:
@@ -62,6 +66,8 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
     ``name`` is the image reference, such as ``nginx:1.27``. Digests from other repositories are ignored.
     """
     if isinstance(obj, Service):
+        if is_pinned(obj.image, {}):
+            return set(), "its image has no tag to look up"
         return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest to compare with the registry's"
     engine = await cluster.engine_at(obj.node_id)
     details = await engine.call("GET", f"/images/{segment(obj.image_id)}/json?manifests=1")

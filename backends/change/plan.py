@@ -22,6 +22,7 @@ from backends.change.predict import summary
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.prediction import predicted
 from backends.change.request import Request, redacted_line, render
+from backends.change.service.logins import with_matching_logins
 from backends.change.spec import Spec
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext
@@ -180,6 +181,7 @@ async def plan(
     compiled = await compile_request(request, lookup, env)
     if not isinstance(compiled, Compiled):
         return compiled
+    compiled = with_matching_logins(compiled)
     custom_steps = verb_of(request).steps
     if custom_steps is not None:
         compiled = replace(compiled, steps=custom_steps(request, snapshot))

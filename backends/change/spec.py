@@ -61,6 +61,11 @@ def replicas(spec: Any) -> int | None:
     return None
 
 
+def image_of(spec: Any) -> str:
+    """Returns the image reference in a service spec; empty if there is none."""
+    return str(nested(spec, "TaskTemplate", "ContainerSpec", "Image") or "")
+
+
 def target_of(entry: Spec) -> str:
     """Returns the ``Target`` of a mount or network attachment."""
     return str(entry.get("Target", ""))

@@ -20,7 +20,7 @@ from backends.change.effects import PredictedEffect
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack_change import StackChange
-from backends.errors import ApiError, BadResponse, NotFound
+from backends.errors import ApiError, BackendError, BadResponse, NotFound
 from backends.redaction import redacted_body
 
 
@@ -188,6 +188,12 @@ class Compiled:
 
     The content of a revision is only filled in when its request is sent.
     """
+    unresolved: Mapping[str, BackendError] = field(default_factory=dict, compare=False)
+    """The error for each image whose registry lookup failed."""
+    unverified: tuple[str, ...] = ()
+    """Names of the services for which it is unknown whether they run the image that their tag points to."""
+    outdated: tuple[str, ...] = ()
+    """Names of the services whose tasks keep running, although their tag points to another image on their node."""
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
         """Returns the old and new spec of the object that an API request updates.
@@ -245,12 +251,25 @@ class Recorder:
         self.ignored: list[str] = []
         self.stack: StackChange | None = None
         self.housekeeping: list[ApiCall] = []
+        self.unresolved: dict[str, BackendError] = {}
+        self.unverified: list[str] = []
         self._targets: list[SpecChange] = []
 
     def compiled(self, request: Request) -> Compiled:
         steps, warnings, targets = tuple(self.steps), tuple(self.warnings), tuple(self._targets)
         unchanged, ignored, housekeeping = tuple(self.unchanged), tuple(self.ignored), tuple(self.housekeeping)
-        return Compiled(request, steps, warnings, targets, unchanged, ignored, self.stack, housekeeping)
+        return Compiled(
+            request,
+            steps,
+            warnings,
+            targets,
+            unchanged,
+            ignored,
+            self.stack,
+            housekeeping,
+            self.unresolved,
+            tuple(self.unverified),
+        )
 
     @property
     def engine(self) -> Lookup:

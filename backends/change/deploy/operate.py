@@ -11,20 +11,21 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.deploy.requests import StackImageUpdate, StackRestart, StackStart, StackStop
 from backends.change.service.compile import auth_headers, platforms_of
-from backends.change.spec import Spec, as_object, ensure_dict, nested, replicas
+from backends.change.service.registry import failure_reason, look_up
+from backends.change.spec import Spec, as_object, ensure_dict, image_of, nested, replicas
 from backends.change.stack.history import plan_revision, without_revision
 from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job, started, stopped
 from backends.change.stack_change import DependsOn
-from backends.change.steps import Lookup, Recorder, image_segments
+from backends.change.steps import Lookup, Recorder
 from backends.errors import BackendError
 from backends.model import Snapshot
 from backends.model.service import is_pinned
 from backends.state.wording import listing
 
-#: Registry timeout in seconds, and the number of concurrent requests.
-_TIMEOUT, _CONCURRENCY = 20.0, 6
+#: Number of concurrent registry lookups.
+_CONCURRENCY = 6
 
 
 async def _read(recorder: Recorder, stack: str) -> StackState:
@@ -108,32 +109,27 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
     for name in names:
         if name not in state.services:
             raise refuse(f"{request.name} has no service {name}", "SERVICE", did_you_mean(name, state.services))
-    tags = {name: _image(state.services[name]["Spec"]).partition("@")[0] for name in sorted(names or state.services)}
+    tags = {name: image_of(state.services[name]["Spec"]).partition("@")[0] for name in sorted(names or state.services)}
     pinned = [name for name in tags if _is_pinned(state.services[name]["Spec"])]
     recorder.warnings += [f"Pinned to a digest, and not updated: {listing(pinned)}."] if pinned else []
     tags = {name: tag for name, tag in tags.items() if name not in pinned}
     gate = asyncio.Semaphore(_CONCURRENCY)
 
-    async def look_up(tag: str) -> tuple[str, Spec | BackendError]:
+    async def manifest_of(tag: str) -> tuple[str, Spec | None]:
         async with gate:
-            try:
-                headers = {"X-Registry-Auth": await asyncio.to_thread(env.credentials, tag)}
-                return tag, await recorder.get(f"/distribution/{image_segments(tag)}/json", headers, _TIMEOUT)
-            except BackendError as error:
-                return tag, error
+            return tag, await look_up(recorder, tag, {"X-Registry-Auth": await asyncio.to_thread(env.credentials, tag)})
 
-    manifests = dict(await asyncio.gather(*map(look_up, sorted({*tags.values()}))))
-    failures = {tag: error for tag, error in manifests.items() if isinstance(error, BackendError)}
-    for tag, error in failures.items():
+    manifests = dict(await asyncio.gather(*map(manifest_of, sorted({*tags.values()}))))
+    failures = sorted(recorder.unresolved)
+    for tag in failures:
+        reason = failure_reason(tag, recorder.unresolved[tag], sends_login=True)
         if names or len(failures) == len(manifests):
-            raise BackendError(
-                f"The registry could not be queried for {listing([*failures])}: {error}", hint=error.hint
-            )
-        recorder.warnings.append(f"{tag} is not updated, because its registry could not be queried: {error}")
+            raise BackendError(f"The registry could not be queried for {listing(failures)}: {reason}.")
+        recorder.warnings.append(f"{tag} is not updated, because its registry could not be queried: {reason}.")
     for name, tag in tags.items():
         service, manifest = state.services[name], as_object(manifests[tag])
         digest = nested(manifest, "Descriptor", "digest")
-        if digest and f"{tag}@{digest}" != _image(service["Spec"]):
+        if digest and f"{tag}@{digest}" != image_of(service["Spec"]):
             after = copy.deepcopy(service["Spec"])
             after["TaskTemplate"]["ContainerSpec"]["Image"] = f"{tag}@{digest}"
             ensure_dict(after["TaskTemplate"], "Placement")["Platforms"] = platforms_of(manifest)
@@ -143,9 +139,5 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
         plan_revision(recorder, state, "image update", state.data.depends_on, state.data.declared)
 
 
-def _image(spec: Spec) -> str:
-    return str(nested(spec, "TaskTemplate", "ContainerSpec", "Image") or "")
-
-
 def _is_pinned(spec: Spec) -> bool:
-    return is_pinned(_image(spec), as_object(spec.get("Labels")))
+    return is_pinned(image_of(spec), as_object(spec.get("Labels")))

@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
+import asyncio
 import copy
 from collections.abc import Mapping
 from dataclasses import replace
 
 from backends import quoting
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.deploy.requests import StackRollback
-from backends.change.service.compile import auth_headers
-from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.change.diagnostic import Severity
+from backends.change.predict.inspector import Inspector
+from backends.change.service.images import check_images, warned
+from backends.change.service.logins import has_login, registry_in
+from backends.change.spec import Spec, assign, ensure_dict, image_of, nested
 from backends.change.stack.history import plan_revision
 from backends.change.stack.order import HEALTHY, in_dependency_order
 from backends.change.stack.reconcile import reconciled_spec
-from backends.change.stack.revisions import Revision, StackState, list_objects, read_stack, references
+from backends.change.stack.revisions import Revision, StackState, differences, list_objects, read_stack, references
 from backends.change.stack.stopping import is_job, stopped
-from backends.change.steps import Lookup, Recorder, segment
+from backends.change.steps import Compiled, Lookup, Recorder, segment
 from backends.model import Snapshot
 from backends.state.wording import listing
+
+_AUTH = "with-registry-auth"
 
 
 def chosen_revision(state: StackState, number: str) -> Revision:
@@ -76,11 +82,11 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
         recorder.write("DELETE", f"/services/{segment(state.services[name]['ID'])}")
     networks = _restore_networks(recorder, state, revision)
     for name, spec in specs.items():
-        image = str(nested(spec, "TaskTemplate", "ContainerSpec", "Image"))
-        headers, current = await auth_headers(image, request.options, env), state.services.get(name)
+        current = state.services.get(name)
         if current is not None and current["Spec"].get("Mode", {}).keys() != spec.get("Mode", {}).keys():
             recorder.write("DELETE", f"/services/{segment(current['ID'])}")  # the mode cannot be updated
             current = None
+        headers = await _login(request, state, spec, nested(current, "Spec"), recorder, env)
         if current is None:
             recorder.write("POST", "/services/create", spec, headers, id_placeholder=f"new/services/{name}")
             continue
@@ -91,8 +97,75 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
             recorder.update("service", current, after, name, None, headers, state.manual_changes(name, after))
         elif not is_job(before):
             recorder.unchanged.append(current["ID"])
+    unpinned = {name: image_of(spec) for name, spec in specs.items() if "@" not in image_of(spec)}
+    recorder.unverified += unpinned
+    if unpinned:
+        recorder.warnings.append(
+            f"Revision {revision.number} has no digest for {listing(sorted({*unpinned.values()}))}: "
+            "an image that was rebuilt under the same tag is not rolled back."
+        )
+    if differences(revision.data.services, state.specs) and (undoing := _undone_by(state, revision)):
+        recorder.warnings.append(
+            f"This restores the release that an earlier rollback undid: {undoing.data.user or 'someone'} rolled back "
+            f"from it in revision {undoing.number}."
+        )
     recorder.steps = in_dependency_order(recorder.steps, revision.data.depends_on, (HEALTHY,))
     plan_revision(recorder, state, f"rollback to {revision.number}", revision.data.depends_on, revision.data.declared)
+
+
+async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Warns about images that a rollback needs but the nodes cannot get.
+
+    Raises ``BadCommand`` if an existing service would be left without the login that its restored image requires.
+    """
+    checked, problems = await check_images(compiled, inspector, restores=True)
+    for name, problem in problems:
+        lacks_login = problem.severity is Severity.ERROR and problem.flag == _AUTH
+        if lacks_login and any(target.name == name for target in compiled.targets):
+            raise refuse(f"{name}: {problem.message}", _AUTH, problem.suggestion)
+    # A revision holds no image IDs, so the nodes cannot confirm that they run the revision's build.
+    return replace(warned(checked, problems), unverified=compiled.unverified)
+
+
+def _undone_by(state: StackState, target: Revision) -> Revision | None:
+    """Returns the revision of the latest rollback that replaced the state saved in ``target``, if there is one."""
+    same = {each.number for each in state.revisions if not differences(each.data.services, target.data.services)}
+    later = (each for each in reversed(state.revisions) if each.number > target.number and each.number not in same)
+    return next((each for each in later if each.data.action.startswith("rollback") and each.number - 1 in same), None)
+
+
+async def _login(
+    request: StackRollback,
+    state: StackState,
+    spec: Spec,
+    before: Spec | None,
+    recorder: Recorder,
+    env: CommandEnvironment,
+) -> dict[str, str] | None:
+    """Returns the header with the user's registry login for a restored service, if it is to be sent.
+
+    A service that is recreated or returns to another registry has lost its login. It gets the user's even without
+    ``--with-registry-auth``, provided that the stack was deployed from that registry with the flag.
+    """
+    registry, is_asked = registry_in(spec), request.options.flag(_AUTH)
+    commands = (
+        each.data.command for each in state.revisions if registry in map(registry_in, each.data.services.values())
+    )
+    if not is_asked and (registry == registry_in(before) or not any(f"--{_AUTH}" in each.split() for each in commands)):
+        return None
+    try:
+        headers = {"X-Registry-Auth": await asyncio.to_thread(env.credentials, image_of(spec))}
+    except BadCommand:
+        if is_asked:
+            raise
+        return None
+    if not has_login(headers):
+        return None
+    if not is_asked:
+        recorder.warnings.append(
+            f"{spec['Name']} gets your login for {registry}, because it was deployed with --{_AUTH}."
+        )
+    return headers
 
 
 async def _resolve_references(recorder: Recorder, revision: Revision, specs: Mapping[str, Spec]) -> None:

@@ -48,13 +48,13 @@ def _text(request: SingleTargetRequest, index: int) -> str:
 
 
 def _done(request: SingleTargetRequest, compiled: Compiled) -> str:
-    return _text(request, 1 if compiled.writes else 2)
+    return _text(request, 1) if compiled.writes else plan.image_doubt(compiled) or _text(request, 2)
 
 
 def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     if compiled is None:
         return PlanSummary(_text(request, 0), ())
-    summary = plan.summary(_text(request, 0), request, snapshot, compiled, _text(request, 2))
+    summary = plan.summary(_text(request, 0), request, snapshot, compiled, _done(request, compiled))
     if isinstance(request, StackStop | StackStart):
         # Show only the replica count. The label and constraint that mark a stopped service are implementation details.
         rows = (replace(row, values=tuple(v for v in row.values if v.label == "replicas")) for row in summary.services)
@@ -101,7 +101,7 @@ VERBS = (
         done=plan.deployed,
         on_success=remember_deploy,
     ),
-    _verb(StackRollback, rollback.rollback, fetch_inputs=rollback.with_revision),
+    _verb(StackRollback, rollback.rollback, fetch_inputs=rollback.with_revision, preflight=rollback.preflight),
     _verb(StackStop, operate.stop, undo=lambda request, *_: Undo(StackStart(name=request.name))),
     _verb(StackStart, operate.start, undo=lambda request, *_: Undo(StackStop(name=request.name))),
     _verb(StackRestart, operate.restart, undo=lambda *_: Undo()),

@@ -544,7 +544,8 @@ class Changer:
                     back, on_progress, on_accepted=lambda sent, goals: on_accepted(replace(sent, continues=True), goals)
                 )
                 if result.ok:
-                    return replace(failed, message=f"{cause} {result.message}.", hint="")
+                    message = " ".join((cause, f"{result.message}.", *back.compiled.warnings))
+                    return replace(failed, message=message, hint="")
                 return replace(failed, message=f"{cause} The rollback failed too: {result.message}", hint="")
         except (BackendError, OSError) as error:
             problem = str(error)

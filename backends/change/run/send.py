@@ -19,6 +19,7 @@ from backends.change.run.recording import WriteRecorder
 from backends.change.run.settle import Reconnect, inconclusive_reason, poll_for_effect, recover_response, service_exists
 from backends.change.run.watch import is_watched
 from backends.change.service.changes import merge
+from backends.change.service.logins import registry_in, with_matching_login
 from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult, query
 from backends.change.verbs import verb_of
@@ -360,6 +361,8 @@ class _Sender:
         renewed = replace(
             target, version=version, before=as_object(theirs), after=merged, previous=current.get("PreviousSpec")
         )
+        is_same_registry = registry_in(merged) == registry_in(target.after)
+        fresh = with_matching_login(fresh if is_same_registry else replace(fresh, headers={}), renewed)
         if as_object(target.before) == as_object(theirs):  # a rollout also bumps the version
             return fresh, renewed
         message = f"{target.name or target.kind} was changed by someone else in the meantime."

@@ -11,13 +11,11 @@ from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.image_reference import with_digest, with_tag
 from backends.change.service.parts import Build, SpecPart
+from backends.change.service.registry import failure_reason, look_up
 from backends.change.service.requests import ServiceCreate, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import Spec, assign, ensure_dict, nested, target_of
-from backends.change.steps import Recorder, awaited_id, filters, image_segments, name_segment, query, segment
-from backends.errors import ApiError, NotFound, TimedOut
-
-#: In seconds. A registry can be slow, but an unresponsive one must not block a change forever.
-_REGISTRY_TIMEOUT = 30.0
+from backends.change.steps import Recorder, awaited_id, filters, name_segment, query, segment
+from backends.errors import NotFound
 
 
 def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
@@ -263,13 +261,12 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
     # Engines before API 1.30 cannot query a registry.
     if options.flag("no-resolve-image") or requires_newer_api("1.30", recorder.api_version):
         return
-    path = f"/distribution/{image_segments(image)}/json"
-    try:
-        distribution = await recorder.get(path, _headers(auth), _REGISTRY_TIMEOUT)
-    except (ApiError, TimedOut):
+    distribution = await look_up(recorder, image, _headers(auth))
+    if distribution is None:
+        reason = failure_reason(image, recorder.unresolved[image], sends_login=bool(auth))
         build.warnings.append(
-            f"image {image} could not be accessed on a registry to record its digest. Each node will access {image} "
-            "independently, possibly leading to different nodes running different versions of the image."
+            f"image {image} could not be accessed on a registry to record its digest: {reason}."
+            + ("" if "@" in image else " Nodes may run different versions of the image.")
         )
         return
     digest = nested(distribution, "Descriptor", "digest")

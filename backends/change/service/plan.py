@@ -273,6 +273,8 @@ def rollback(
     if service is not None and service.previous_image and service.previous_image != service.image:
         image = f": image {image_change(service.image, service.previous_image)}"
     lines, facts = [f"Rolls {name} back to its previous spec{image}."], []
+    if service is not None and service.previous_image and "@" not in service.previous_image:
+        facts.append(("image", f"{service.previous_image} has no digest, so a rebuild is not rolled back"))
     if compiled is None:
         lines.append("Tasks that do not match that spec restart.")
     else:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from backends.change.cli.flags import Source
 from backends.change.plan_summary import UNDO_RECREATE, Undo
+from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.service import check, compile, plan
+from backends.change.service.images import with_image_warnings
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import replicas
 from backends.change.steps import Compiled, removes
@@ -36,6 +38,10 @@ def _updated(request: ServiceUpdate, compiled: Compiled) -> str:
     return "restarted" if options.flag("force") and len(options.items) == 1 else "updated"
 
 
+async def _check_image(compiled: Compiled, inspector: Inspector) -> Compiled:
+    return await with_image_warnings(compiled, inspector) if "image" in compiled.request.options else compiled
+
+
 VERBS = (
     Verb(
         ServiceCreate,
@@ -55,6 +61,7 @@ VERBS = (
         check=lambda r, s, c: (check.rollback if r.options.flag("rollback") else check.update)(r, s, c),
         undo=plan.undo_update,
         after=plan.after_update,
+        preflight=_check_image,
         needs=_TASKS,
         is_watched=_waits_for_convergence,
         done=_updated,

@@ -7,11 +7,10 @@ are queued for later, and the CLI gets a simulated success response.
 from __future__ import annotations
 
 import asyncio
-import base64
 import json
 import os
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Protocol
@@ -26,7 +25,9 @@ from backends.change.cli.image_reference import with_tag
 from backends.change.existing import network_differences
 from backends.change.request import render
 from backends.change.service.check import taken_ports
-from backends.change.spec import Spec, as_object, nested, replicas
+from backends.change.service.logins import has_login
+from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
+from backends.change.spec import Spec, as_object, image_of, nested, replicas
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
 from backends.change.stack.intercept import CliRequest, docker_cli, run_docker
@@ -37,12 +38,12 @@ from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import StackState, read_revisions, read_stack
 from backends.change.stack.stopping import is_job
 from backends.change.stack.validity import violations
-from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query, segment
+from backends.change.steps import ApiCall, Lookup, Recorder, filters, query, segment
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
 from backends.quoting import command_line
 from backends.redaction import redacted_text
-from backends.state.wording import listing
+from backends.state.wording import listing, short_image
 
 #: Order of the requests: pruning frees ports, and services depend on everything else.
 _ORDER = ("DELETE", "networks", "secrets", "configs", "services")
@@ -52,11 +53,6 @@ _IGNORED_LINES = ("Since --detach=false was not specified", "In a future release
 OTHER_CONTENT = "only updates to Labels"
 #: Number of concurrent registry lookups or validations.
 _CONCURRENCY = 8
-#: The environment variables that the docker CLI needs for its own settings and credential helpers. For
-#: ``dnet-tui deploy`` it gets no others, because the Compose file has already been interpolated.
-_CLI_VARIABLES = re.compile(
-    r"PATH|HOME|LANG|DISPLAY|(?:DOCKER|XDG|DBUS|GPG|GNUPG|PASSWORD_STORE|AWS|CLOUDSDK|GOOGLE|AZURE).*|(?i:\w+_proxy)"
-)
 _NO_CLI = (
     "Stacks need the docker CLI on this machine to read the compose file",
     "install docker-ce-cli, or docker-cli; the engine is not needed here",
@@ -78,8 +74,8 @@ class CliResponder:
     The docker CLI sends its requests here. GET requests are forwarded to the real engine. All others are only recorded.
     """
 
-    def __init__(self, recorder: Recorder) -> None:
-        self._recorder = recorder
+    def __init__(self, recorder: Recorder, images: Collection[str] = ()) -> None:
+        self._recorder, self._images = recorder, sorted(map(with_tag, images))
         self.writes: list[CliRequest] = []
         self._created: dict[str, list[Json]] = {"secrets": [], "configs": []}
         self.services: dict[str, Spec] = {}
@@ -89,29 +85,25 @@ class CliResponder:
         """Maps the name of each existing stack network to its differences from the compose file."""
         self._kept: set[str] = set()
         self._responses: dict[str, Any] = {}
-        self._digests: dict[str, asyncio.Task[Json]] = {}
+        self._digests: dict[str, asyncio.Task[Spec | None]] = {}
         self._registry_slots = asyncio.Semaphore(_CONCURRENCY)
 
-    def digest(self, path: str, headers: Mapping[str, str]) -> asyncio.Task[Json]:
-        """Returns an asyncio task that looks up an image's digest in its registry.
+    async def _digest(self, image: str, headers: Mapping[str, str]) -> Json:
+        """Looks up an image in its registry once, although the docker CLI asks for each service that uses the image.
 
-        The task is cached by ``path``, because the docker CLI repeats the lookup for each service that uses the image.
+        The CLI's first lookup without a login also starts those of ``self._images``.
         """
 
-        async def look_up() -> Json:
+        async def in_turn(name: str) -> Spec | None:
             async with self._registry_slots:
-                response: Json = await self._recorder.fetch(path, headers)
-                return response
+                return await look_up(self._recorder, name, headers)
 
-        if path not in self._digests:
-            self._digests[path] = asyncio.create_task(look_up())
-        return self._digests[path]
-
-    @property
-    def unresolved(self) -> list[str]:
-        """The images whose digest could not be fetched from their registry. Call ``close()`` before reading this."""
-        failed = (path for path, task in self._digests.items() if not task.cancelled() and task.exception())
-        return sorted(unquote(path.removeprefix("/distribution/").removesuffix("/json")) for path in failed)
+        for name in (image, *(() if headers else self._images)):
+            if name not in self._digests:
+                self._digests[name] = asyncio.create_task(in_turn(name))
+        if (response := await self._digests[image]) is None:
+            raise ApiError("the registry lookup failed", status=502)
+        return response
 
     async def close(self) -> None:
         for task in self._digests.values():
@@ -136,7 +128,7 @@ class CliResponder:
         path, _, _ = call.path.partition("?")
         collection, _, rest = path.removeprefix("/").partition("/")
         if call.method == "GET" and collection == "distribution":
-            return await self.digest(call.path, call.headers)
+            return await self._digest(unquote(rest.removesuffix("/json")), call.headers)
         if call.method == "GET":
             if call.path not in self._responses:  # the CLI lists the secrets and configs again for each service
                 self._responses[call.path] = await self._recorder.fetch(call.path, call.headers)
@@ -237,12 +229,8 @@ async def intercept(
     args = ["stack", "deploy", *(f"--compose-file={types.STRINGS.show([path])}" for path in paths)]
     args += [f"--{name}" for name in ("prune", "with-registry-auth") if options.flag(name)]
     args += [f"--resolve-image={options.text('resolve-image')}"] if "resolve-image" in options else []
-    if not request.is_docker:
-        env = replace(env, environ={name: text for name, text in env.environ.items() if _CLI_VARIABLES.fullmatch(name)})
-    responder = CliResponder(recorder)
-    if options.text("resolve-image", "always") == "always" and not options.flag("with-registry-auth"):
-        for image in sorted(images):
-            responder.digest(f"/distribution/{image_segments(with_tag(image))}/json", {})
+    prefetches = options.text("resolve-image", "always") == "always" and not options.flag("with-registry-auth")
+    responder = CliResponder(recorder, images if prefetches else ())
     try:
         result = await run_docker(cli, [*args, "--", request.name], responder, env, recorder.api_version, stdin)
     except OSError as error:
@@ -254,13 +242,46 @@ async def intercept(
     cli_messages = [text for text in dict.fromkeys(" ".join(t.split()) for t in re.split(r"\n\s*\n", lines)) if text]
     if result.code:
         raise BadCommand(locate(" ".join(cli_messages) or f"docker exited with code {result.code}"))
-    if not request.is_docker and (unresolved := responder.unresolved):
-        # The CLI warns once for each image, and only if a service is updated.
-        cli_messages = [text for text in cli_messages if not is_digest_warning(text)]
-        problem = "could not be accessed on a registry to record a digest, so nodes may run different versions"
-        cli_messages.append(f"{listing(unresolved, 6)} {problem}.")
-    recorder.warnings += [redacted_text(line) for line in cli_messages]
+    # The CLI's warning about a failed lookup does not name the cause.
+    recorder.warnings += [redacted_text(text) for text in cli_messages if not is_digest_warning(text)]
+    if not request.is_docker:
+        _keep_digests(request, responder, recorder)
+    recorder.warnings += _digest_warnings(request, responder, recorder)
     return responder
+
+
+def _keep_digests(request: StackDeploy, responder: CliResponder, recorder: Recorder) -> None:
+    """Keeps the digest of each service whose tag is unchanged but could not be looked up.
+
+    The service also keeps its stored login, unless the deploy has a login that the registry has not rejected.
+    """
+    kept: dict[str, list[str]] = {}
+    sends_login = request.options.flag("with-registry-auth")
+    for index, call in enumerate(responder.writes):
+        before = nested(responder.services.get(ApiCall(call.method, call.path).parsed.name), "Spec")
+        tag, running = image_of(call.body), image_of(before)
+        if (failure := recorder.unresolved.get(tag)) and "@" in running and with_tag(short_image(running)) == tag:
+            nested(call.body, "TaskTemplate", "ContainerSpec")["Image"] = running
+            is_denied = LookupFailure.of(failure) is LookupFailure.DENIED
+            if is_denied or not has_login(call.headers):
+                responder.writes[index] = replace(call, headers={})
+            advice = (each(tag, failure, sends_login=sends_login) for each in (failure_reason, failure_fix))
+            kept.setdefault("; ".join(advice), []).append(before["Name"])
+            recorder.unverified.append(before["Name"])
+    recorder.warnings += [
+        f"Keeps the current digest of {listing(sorted(names))}, because {text}." for text, names in sorted(kept.items())
+    ]
+
+
+def _digest_warnings(request: StackDeploy, responder: CliResponder, recorder: Recorder) -> Iterator[str]:
+    """Yields a warning for each reason why images are deployed without a digest."""
+    by_reason: dict[str, list[str]] = {}
+    sends_login = request.options.flag("with-registry-auth")
+    for image in sorted({image_of(call.body) for call in responder.writes}):
+        if "@" not in image and (failure := recorder.unresolved.get(image)):
+            by_reason.setdefault(failure_reason(image, failure, sends_login=sends_login), []).append(image)
+    for reason, images in by_reason.items():
+        yield f"{listing(images, 6)} could not be accessed on a registry to record a digest: {reason}."
 
 
 def is_digest_warning(text: str) -> bool:
@@ -336,12 +357,13 @@ async def record_writes(
             _check_values(request, [call] if kind == "service" else [], listed, recorder.api_version, locate)
             raise BadCommand(_update_error(request, kind, body, rejection, locate))
         write = after != before or is_job(before)
-        if kind == "service" and not write and _has_credentials(call):
+        if kind == "service" and not write and has_login(call.headers):
             # Stored credentials cannot be read, and missing ones may be why the service is not running.
             write = not await _is_running(recorder, id)
             without_credentials += [] if write else [name]
         if kind == "service" and not write:
             recorder.unchanged.append(id)
+            recorder.unverified += [name] if "@" not in image_of(before) and replicas(before) != 0 else []
         if write:
             services |= {id: after} if kind == "service" else {}
             extra_params = {key: value for key, value in parse_qsl(params) if key != "version"}
@@ -408,19 +430,6 @@ def _update_error(request: StackDeploy, kind: str, body: Spec, rejection: str, l
     if is_job(body) and not request.is_docker:
         message += " (a service becomes a job if another depends on it with service_completed_successfully)"
     return replace(located, message=message, suggestion=f"first run {command_line('docker service rm', name)}")
-
-
-def _has_credentials(call: CliRequest) -> bool:
-    """Returns whether an API request carries registry credentials.
-
-    The ``X-Registry-Auth`` header alone does not prove this. With ``--with-registry-auth``, the docker CLI sends that
-    header even if the user is not logged in.
-    """
-    try:
-        auth = as_object(json.loads(base64.urlsafe_b64decode(call.headers.get("X-Registry-Auth", ""))))
-    except ValueError:
-        return False
-    return any(auth.get(key) for key in ("password", "auth", "identitytoken", "registrytoken"))
 
 
 async def _is_running(recorder: Recorder, id: str) -> bool:

@@ -18,8 +18,8 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.errors import ApiError, BackendError
 from backends.transport.private import PrivateDirectory
 
-#: Variables that would point the CLI at another engine or make it look for certificates.
-_CONNECTION_VARIABLES = ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
+#: Variables that would make the CLI use TLS or another API version. No flag overrides them.
+_CONNECTION_VARIABLES = ("DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,12 +78,13 @@ async def run_docker(
         try:
             process = await asyncio.create_subprocess_exec(
                 cli,
+                f"--host=unix://{path}",  # not DOCKER_HOST, which credential helpers would inherit
                 *args,
                 stdin=pipe,
                 stdout=asyncio.subprocess.DEVNULL,
                 stderr=pipe,
                 cwd=env.folder or None,
-                env={**child_env, "DOCKER_HOST": f"unix://{path}"},
+                env=child_env,
             )
             try:
                 _, stderr = await process.communicate(stdin)

@@ -100,11 +100,26 @@ def summary(
 def deployed(request: StackDeploy, compiled: Compiled) -> str:
     """Describes the result of ``docker stack deploy``, such as ``already matches the file; nothing changes``."""
     if not compiled.ignored:
-        return "deployed" if compiled.writes else "already matches the file; nothing changes"
+        if compiled.writes:
+            return (
+                f"deployed (except for the image of {listing(compiled.outdated)})" if compiled.outdated else "deployed"
+            )
+        return image_doubt(compiled) or "already matches the file; nothing changes"
     names = listing(compiled.ignored)
     if compiled.writes:
         return f"deployed (except for the settings of {names})"
     return f"is unchanged: a deploy does not update the settings of the existing {names}"
+
+
+def image_doubt(compiled: Compiled) -> str:
+    """Returns the result of a stack command that sends nothing, if the right images may not be running; else ``""``."""
+    if compiled.outdated:
+        return f"is unchanged, but an old image still runs in {listing(compiled.outdated)}"
+    if compiled.unverified:
+        return f"is unchanged; the image of {listing(sorted(compiled.unverified))} was not checked"
+    if tags := sorted(image for image in compiled.unresolved if "@" not in image):
+        return f"is unchanged; {listing(tags)} could not be compared with a registry"
+    return ""
 
 
 def _outcomes(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceChange]:

@@ -8,6 +8,7 @@ from backends.change.cli.flags import Source
 from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import check_name
 from backends.change.plan_summary import Undo
+from backends.change.service.images import with_image_warnings
 from backends.change.stack import compile, plan
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.verb import CheckContext, Verb
@@ -34,6 +35,7 @@ VERBS = (
         plan.deploy,
         (Source.STACK,),
         check=_check_file,
+        preflight=with_image_warnings,
         undo=plan.undo_deploy,
         needs=frozenset({Kind.SERVICE, Kind.TASK}),
         is_watched=lambda request: not request.options.flag("detach"),

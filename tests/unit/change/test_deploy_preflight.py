@@ -8,7 +8,6 @@ from types import SimpleNamespace
 import pytest
 
 from backends.change.cli.flag_error import BadCommand, FilePosition
-from backends.change.deploy import probes
 from backends.change.deploy.preflight import preflight
 from backends.change.line import parse_line
 from backends.change.predict.inspector import Inspector
@@ -24,20 +23,17 @@ DENIED = "errors: denied: requested access to the resource is denied"
 class NodeEngine:
     api_version = "1.47"
 
-    def __init__(self, has, registry=""):
-        self.has, self.registry, self.calls = has, registry, []
+    def __init__(self, has, registry="", **image):
+        self.has, self.registry, self.image, self.calls = has, registry, image, []
 
     async def call(self, method, path, *, body=None, headers=None, timeout=None):
         self.calls.append(path)
-        if path.startswith("/distribution"):
-            if headers["X-Registry-Auth"] != "login":
-                raise ApiError(self.registry, status=500)
-        elif method == "POST":
+        if method == "POST":
             missing = "bind source path does not exist: /srv"
             raise NotFound(f"No such image: {body['Image']}", status=404) if self.has else ApiError(missing, status=400)
         elif not self.has:
             raise NotFound("No such image", status=404)
-        return {}
+        return {"Id": "sha256:a", **self.image}
 
 
 def service(container=None, name="web", **task):
@@ -59,18 +55,14 @@ async def check(*specs, manager=None, worker=None, resolves=False, exists=False,
     }
     compiled = Compiled(
         parse_line(f"docker stack deploy --resolve-image {'always' if resolves else 'never'} -c s.yml shop"),
-        () if exists else tuple(ApiCall("POST", "/services/create", spec) for spec in specs),
+        tuple(ApiCall("POST", "/services/id/update" if exists else "/services/create", spec) for spec in specs),
         (),
         tuple(SpecChange("service", "id", spec["Name"], 1, {}, spec) for spec in specs if exists),
         stack=SimpleNamespace(locate=lambda _, *keys: FilePosition(".".join(map(str, keys)), 1)),
+        unresolved={"app:1": ApiError(manager.registry, status=500)} if manager and manager.registry else {},
     )
     inspector = Inspector(replace(world(), nodes=nodes), manager or NodeEngine(False), engine_of)
     return " ".join((await preflight(compiled, inspector)).warnings)
-
-
-@pytest.fixture(autouse=True)
-def no_login(monkeypatch):
-    monkeypatch.setattr(probes, "registry_auth", lambda _: probes.ANONYMOUS)
 
 
 async def test_all_certain_failures_are_reported_at_their_keys():
@@ -129,8 +121,7 @@ async def test_an_uncertain_pull_is_a_warning(reply, exists):
     assert "no node that may run it has the image" in await check(service(), **engines, resolves=True, exists=exists)
 
 
-async def test_a_private_image_needs_the_flag(monkeypatch):
-    monkeypatch.setattr(probes, "registry_auth", lambda _: "login")
+async def test_a_private_image_needs_the_flag():
     assert "add --with-registry-auth" in await check(service(), manager=NodeEngine(False, DENIED), resolves=True)
 
 
@@ -145,3 +136,20 @@ async def test_a_resolved_image_is_not_looked_up_again():
     spec = service({"Image": f"app:1@sha256:{'a' * 64}"}, Placement={"Platforms": [{"OS": "linux"}]})
     await check(spec, manager=manager, resolves=True)
     assert manager.calls == []
+
+
+async def test_different_builds_of_a_tag_are_a_warning():
+    # GIVEN the same build in Docker's two image stores, and another build
+    classic = NodeEngine(True, RootFS={"Layers": ["1"]}, Config={"Cmd": None, "User": ""})
+    containerd = NodeEngine(True, Id="sha256:b", RootFS={"Layers": ["1"]}, Config={})
+    rebuilt = NodeEngine(True, Id="sha256:c", RootFS={"Layers": ["2"]})
+    # THEN only the other build is reported, and only on the same platform
+    assert not await check(service(), manager=classic, worker=containerd)
+    assert "(a on m1, c on w1)" in await check(service(), manager=classic, worker=rebuilt)
+    assert not await check(service(), manager=classic, worker=rebuilt, architecture="aarch64")
+
+
+async def test_a_local_image_is_looked_for_on_each_node():
+    manager = NodeEngine(True, DENIED)
+    assert "the image is not on w1" in await check(service(), manager=manager, worker=NodeEngine(False))
+    assert "Not checked on w1: image app:1" in await check(service(), manager=manager)

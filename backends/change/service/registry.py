@@ -1,0 +1,78 @@
+"""Looks up the image of a service in its registry, and explains why a lookup failed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from enum import Enum
+
+from backends.change.cli.image_reference import registry_of
+from backends.change.spec import Spec
+from backends.change.steps import Recorder, image_segments
+from backends.errors import ApiError, BackendError, TimedOut
+from backends.redaction import redacted_text
+
+#: In seconds. A registry can be slow, but an unresponsive one must not block a change forever.
+_TIMEOUT = 30.0
+
+
+class LookupFailure(Enum):
+    """Why a registry did not return an image's digest. Each value matches the engine's error messages for that cause.
+
+    The HTTP status is ambiguous: a proxy in front of the engine may return 403 or 404 too.
+    """
+
+    RATE_LIMIT = r"toomanyrequests|too many requests|rate limit|(?:HTTP|status:?) 429"
+    DENIED = r"denied:|access denied|unauthorized|no basic auth credentials|insufficient_scope"
+    MISSING = r"manifest unknown|name unknown|no such manifest|: not found"
+    OUTAGE = r"dial tcp|read tcp|timeout\b|deadline exceeded|\bEOF\b|(?:HTTP|status:?) 5\d\d"
+    OTHER = ""
+
+    @classmethod
+    def of(cls, error: BackendError) -> LookupFailure:
+        if isinstance(error, TimedOut):
+            return cls.OUTAGE
+        return next(each for each in cls if re.search(each.value, error.original, re.IGNORECASE))
+
+
+def failure_reason(image: str, error: BackendError, *, sends_login: bool) -> str:
+    """Explains a failed registry lookup in a clause, such as ``the rate limit of docker.io is reached``."""
+    registry = registry_of(image)
+    text = redacted_text(" ".join(error.original.split())).rstrip(".")
+    detail = "no response in time" if isinstance(error, TimedOut) else text.rpartition(": ")[2][:80]
+    access = "with your login, which may be expired or missing" if sends_login else "without a login"
+    return {
+        LookupFailure.RATE_LIMIT: f"the rate limit of {registry} is reached",
+        LookupFailure.DENIED: f"{registry} denies access {access}, or has no such repository",
+        LookupFailure.MISSING: f"{registry} has no such image",
+        LookupFailure.OUTAGE: f"{registry} cannot be reached ({detail})",
+        LookupFailure.OTHER: f"the request to {registry} failed ({text[:200]})",
+    }[LookupFailure.of(error)]
+
+
+def failure_fix(image: str, error: BackendError, *, sends_login: bool) -> str:
+    """Returns what to do about a failed registry lookup, as a sentence fragment."""
+    login = f"run docker login {registry_of(image)}" + ("" if sends_login else " and add --with-registry-auth")
+    return {
+        LookupFailure.DENIED: f"{login}, or correct the name",
+        LookupFailure.MISSING: "correct the name or the tag, or push the image",
+    }.get(LookupFailure.of(error), "try again when the registry is available")
+
+
+async def look_up(
+    recorder: Recorder, image: str, headers: Mapping[str, str] | None, timeout: float = _TIMEOUT
+) -> Spec | None:
+    """Returns an image's digest and platforms as its registry reports them. Docker Hub counts this as a pull.
+
+    If the lookup fails, stores the error in ``recorder.unresolved`` and returns ``None``. A registry that has timed out
+    is not asked for further images. Raises ``BackendError`` if the connection to the engine fails.
+    """
+    for other, earlier in recorder.unresolved.items():
+        if isinstance(earlier, TimedOut) and registry_of(other) == registry_of(image):
+            recorder.unresolved[image] = earlier
+            return None
+    try:
+        return await recorder.get(f"/distribution/{image_segments(image)}/json", headers, timeout)
+    except (ApiError, TimedOut) as error:
+        recorder.unresolved[image] = error
+        return None
