@@ -14,10 +14,14 @@ import pytest
 from backends.api import ExecRequest
 from backends.engine.exec import ContainerGone
 from backends.errors import Disconnected, Unreachable
+from backends.model import Key, Kind
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app import shell as opening
+from tui.emulation.emulator import FEED_SLICE
+from tui.emulation.shell import Shell, ShellTarget
 from tui.terminal.handover import HandoverEnd
+from tui.textual_internals.base import TerminalApp
 
 PREFIX = "ctrl+right_square_bracket"
 
@@ -233,3 +237,36 @@ async def test_without_the_library_the_handover_remains(terminal, monkeypatch: p
         await real.s.see("detached from bash")
         assert "pyavt" in screen_text(real.s.app)
         assert real.program.closed
+
+
+async def test_output_that_arrived_with_the_response_is_shown(terminal) -> None:
+    async with terminal() as real:
+        real.program.output.put_nowait(b"first bytes")
+        await real.open()
+        await real.s.until(lambda: real.shown.endswith(b"first bytes"), "the output")
+
+
+async def test_a_terminal_attached_during_a_long_chunk_gets_its_rest(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tui.emulation.shell._BURST", 0)
+    target = ShellTarget(key=Key(Kind.CONTAINER, "c"), request=ExecRequest(), name="web")
+    shell, program, paused = Shell(target), Program(), asyncio.Event()
+    program.output.put_nowait(b"a" * FEED_SLICE + b"the rest")
+    program.exit(0)
+    shell.start(program, target, "bash")
+    shell.on_change = paused.set
+    await paused.wait()
+    with shell.mirrored():
+        assert [await shell.read(), await shell.read()] == [b"the rest", b""]
+    await shell.close()
+
+
+async def test_tasks_start_after_their_creator_yields_on_every_python(monkeypatch: pytest.MonkeyPatch) -> None:
+    """``run_test`` does not install Textual's task factory, so this starts the app as the program does."""
+    if not hasattr(asyncio, "eager_task_factory"):
+        monkeypatch.setattr(asyncio, "eager_task_factory", lambda _, work, **more: asyncio.Task(work, **more), False)
+
+    class App(TerminalApp):
+        def on_load(self) -> None:
+            self.exit([asyncio.get_running_loop().get_task_factory()])
+
+    assert await App(ansi_color=False).run_async(headless=True) == [None]

@@ -156,7 +156,8 @@ class Shell:
     def start(self, session: ExecSession, target: ShellTarget, command: str) -> None:
         """Starts exchanging input and output with the exec ``session``.
 
-        If this object ran an earlier session, the new output continues below the old output.
+        If this object ran an earlier session, the new output continues below the old output. Nothing is read until the
+        caller yields, so it can still enter ``mirrored()`` without missing output.
         """
         if self.end is not None and self.emulator is not None:
             note = clean(f"{self.command} {self.end}; new shell {target.where}")
@@ -253,8 +254,6 @@ class Shell:
             while data := await session.read():
                 self._active = time.monotonic()
                 self.received += len(data)
-                if self._mirror is not None:
-                    await self._mirror.put(data)
                 await self._feed(data)
             end = await _exit_status(session)
         except BackendError as error:
@@ -272,9 +271,14 @@ class Shell:
             self._mirror.put_nowait(b"")
 
     async def _feed(self, data: bytes) -> None:
-        if self.emulator is None:
-            return
+        """Passes output to the emulator and the user's terminal, which may be attached during any pause."""
+        served = None
         for start in range(0, len(data), FEED_SLICE):
+            if self._mirror is not None and self._mirror is not served:
+                served = self._mirror
+                await served.put(data[start:])
+            if self.emulator is None:
+                return
             started = time.perf_counter()
             reply = self.emulator.feed(data[start : start + FEED_SLICE])
             if self._mirror is None and len(self._input) < _REPLY_LIMIT:

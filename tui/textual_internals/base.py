@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Callable
+from typing import Any
 
 from textual.app import App
 from textual.dom import NoScreen
@@ -26,6 +28,12 @@ class TerminalApp(App[object], inherit_bindings=False):
 
     def __init__(self, *, ansi_color: bool) -> None:
         super().__init__(driver_class=FrameDriver, ansi_color=ansi_color)
+
+    async def _process_messages(self, *args: Any, **kwargs: Any) -> None:
+        # From Python 3.12 on, Textual has just made tasks start inside ``create_task``. All our code expects asyncio's
+        # default, in which a task starts after its creator has yielded.
+        asyncio.get_running_loop().set_task_factory(None)
+        await super()._process_messages(*args, **kwargs)
 
     def _build_driver(self, headless: bool, inline: bool, mouse: bool, size: tuple[int, int] | None) -> Driver:
         driver = super()._build_driver(headless, inline, mouse, size)
