@@ -25,7 +25,7 @@ from tests.lab.lab import Lab
 from tests.lab.node import LabNode
 from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec, NodeUser
 
-slow = pytest.mark.skipif(not os.environ.get("DNET_SLOW"), reason="takes long; set DNET_SLOW=1")
+slow = pytest.mark.slow
 
 _OPS = (NodeUser("ops"),)
 _NODES = (
@@ -142,14 +142,16 @@ def own_key(manager: LabNode, laptop: LabNode | None = None, address: str = "127
             node.run("rm", "-rf", folder)
 
 
-def as_ops(node: LabNode, *args: str, via_swarm: bool = True) -> list[str]:
-    """The command line of ``dnet-tui [--via-swarm] ARGS`` for the user ``ops``."""
+def as_ops(node: LabNode, *args: str, via_swarm: bool = True, installed: str = "") -> list[str]:
+    """The command line of ``dnet-tui [--via-swarm] ARGS`` for ``ops``: the checkout's program, or ``installed``."""
     user = ["setpriv", "--reuid", "ops", "--regid", "ops", "--init-groups"]
     folders = (REPOSITORY, *REPOSITORY.parents, *Path(sys.executable).resolve().parents)
     if not all(folder.stat().st_mode & 0o001 for folder in folders):  # the checkout or Python is in root's home
         user += ["--inh-caps", "+dac_read_search", "--ambient-caps", "+dac_read_search"]
     login = {"HOME": "/home/ops", "USER": "ops", "LOGNAME": "ops"}
     options = ["--via-swarm"] if via_swarm else []
+    if installed:
+        return node.enter([*user, installed, *options, *args], cwd=login["HOME"], environment=login)
     return node.enter([*user, sys.executable, "-m", "tui.cli", *options, *args], cwd=REPOSITORY, environment=login)
 
 

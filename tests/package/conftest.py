@@ -15,15 +15,15 @@ from tests.lab.spec import SWARM_OF_THREE, LabSpec, NodeUser
 from tests.package.built import DIST, NAME
 
 
-@pytest.fixture(scope="session", autouse=True)
-def _built() -> None:
+@pytest.fixture(scope="session")
+def built() -> None:
     if not (DIST / f"{NAME}.tar.gz").exists():
-        pytest.skip("run make dist first")
+        pytest.skip("needs the packages of make dist")
     require_lab()
 
 
-@pytest.fixture(scope="session")
-def swarm() -> Iterator[Lab]:
+@pytest.fixture(scope="module")
+def swarm(built: None) -> Iterator[Lab]:
     """Three nodes, each with the user ``ops``, who may use docker."""
     nodes = tuple(replace(node, users=(NodeUser("ops"),)) for node in SWARM_OF_THREE)
     name = os.environ.get("DNET_LAB_NAME") or f"dist-{os.getpid()}"

@@ -15,7 +15,7 @@ from tests.package.built import build_image
 from tests.package.steps import shell_on_a_worker
 from tests.walk.tmux import Tmux
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("built")]
 SOCKET = ("-v", "/var/run/docker.sock:/var/run/docker.sock")
 SCRIPT = "/home/ops/dnet-tui"
 #: The part of --privileged that is needed; Docker 20.10 cannot give all on a machine that lacks a capability.

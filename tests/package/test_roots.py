@@ -18,7 +18,7 @@ from tests.package.steps import shell_on_a_worker
 from tests.walk.tmux import Tmux
 from tui.options import VERSION
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("built")]
 #: Runs a command on the manager, chrooted into the root in a separate mount namespace.
 _AS_MANAGER = """
 set -e

@@ -106,8 +106,8 @@ def page_contains(machine: LabNode, host: str, text: str) -> Callable[[], bool]:
 class Walk:
     """Keystrokes, in the order of the tutorial."""
 
-    def __init__(self, app: Tmux) -> None:
-        self.app = app
+    def __init__(self, app: Tmux, lab: Lab) -> None:
+        self.app, self.lab = app, lab
 
     def row(self, pattern: str) -> None:
         """Waits for a row of the list."""
@@ -140,13 +140,17 @@ class Walk:
         app.wait("━━ Info  one")
 
     def make_a_swarm(self) -> None:
-        """Makes this machine the manager, and the other one a worker over SSH."""
+        """Makes this machine the manager, and the other one a worker."""
         app = self.app
         app.keys("1", "C-n")
         app.wait("docker swarm init --advertise-addr 198.18.")
         self.checkpoint("init", "docker swarm init --advertise-addr")
         app.keys("C-s")
         self.row(r"one +★ leader +● ready")
+        self.join()
+
+    def join(self) -> None:
+        app = self.app
         app.keys("n")
         app.wait("user@host, or a Host from ~/.ssh/config")
         app.type("two")
@@ -216,10 +220,13 @@ class Walk:
         app.keys("Enter")
         self.row("webapp1")
 
+    def open_a_shell_on_two(self) -> None:
+        self.app.keys("x")
+
     def make_a_table(self) -> None:
         """In a shell in the container on the other machine, with the database's own client."""
         app = self.app
-        app.keys("x")
+        self.open_a_shell_on_two()
         app.wait("exit or ctrl+] to return")
         app.type(f"mysql -p{seed_images.PASSWORD}")
         app.keys("Enter")
@@ -257,46 +264,49 @@ class Walk:
         self.row(r"webapp1\.2.* start")
         self.checkpoint("events", "webapp1.2")
 
-
-def test_the_whole_tutorial_in_one_terminal(machines: Lab) -> None:
-    one = machines.nodes["one"]
-    command = one.enter(["sh", "-c", f"cd {ROOT} && exec {sys.executable} -m tui.cli"])
-    with Tmux(command, env={"COLORTERM": "truecolor" if SCREENSHOTS else "", "TERM": "xterm-256color"}) as app:
+    def follow_the_tutorial(self) -> None:
+        app, one = self.app, self.lab.nodes["one"]
         app.wait("live")
-        walk = Walk(app)
         # GIVEN two standalone engines
-        walk.look_around()
+        self.look_around()
         # WHEN they form a swarm, with an overlay network and a service on each
-        walk.make_a_swarm()
-        walk.make_a_network()
+        self.make_a_swarm()
+        self.make_a_network()
         app.keys("3")
         app.wait("No services in this swarm yet.")
-        walk.make_a_service(("Down", "Down"), "webapp1", "8001:80", ())
-        walk.make_a_service(("Down",), "mysql", "3306:3306", ("Down",))
+        self.make_a_service(("Down", "Down"), "webapp1", "8001:80", ())
+        self.make_a_service(("Down",), "mysql", "3306:3306", ("Down",))
         # THEN the list shows which container runs on which node
         app.keys("6")
-        walk.row(r"webapp1\.1 +one ")
-        walk.row(r"mysql\.1 +two ")
-        walk.checkpoint("containers", "webapp1.1", "mysql.1")
+        self.row(r"webapp1\.1 +one ")
+        self.row(r"mysql\.1 +two ")
+        self.checkpoint("containers", "webapp1.1", "mysql.1")
         # WHEN the application is configured with its database, and the table is created
         app.keys("3", "G")
         app.until(lambda screen: bool(re.search(r"^▌ webapp1", screen, re.M)), "the cursor on webapp1")
-        walk.edit_the_application()
+        self.edit_the_application()
         app.keys("k")
         app.until(lambda screen: bool(re.search(r"^▌ mysql", screen, re.M)), "the cursor on mysql")
-        walk.make_a_table()
+        self.make_a_table()
         # WHEN the application's form is submitted through the other machine's port
         wait_for(page_contains(one, "two", "Course name"), "the page", TIMEOUT)
         browser(one, "two", name="docker", id="42")
         # THEN the row is in the database, and on the page of either machine
-        walk.look_at_the_rows()
+        self.look_at_the_rows()
         assert re.search(r"docker +\| 42", app.screen())
         wait_for(page_contains(one, "one", "docker 42"), "the row on the page", TIMEOUT)
         # THEN the keystroke budget was met
         print(f"the whole tutorial took {app.keystrokes} keystrokes")
         assert app.keystrokes <= MAX_KEYSTROKES
         # WHEN a replica is added THEN its events are listed
-        walk.watch_events()
+        self.watch_events()
+
+
+def test_the_whole_tutorial_in_one_terminal(machines: Lab) -> None:
+    one = machines.nodes["one"]
+    command = one.enter(["sh", "-c", f"cd {ROOT} && exec {sys.executable} -m tui.cli"])
+    with Tmux(command, env={"COLORTERM": "truecolor" if SCREENSHOTS else "", "TERM": "xterm-256color"}) as app:
+        Walk(app, machines).follow_the_tutorial()
 
 
 def test_shells_and_a_log_in_the_dock(swarm: Lab, tmp_path: Path) -> None:

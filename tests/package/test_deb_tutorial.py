@@ -1,0 +1,54 @@
+"""The tutorial from the .deb, for a user who has neither root nor an SSH key."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.lab.lab import Lab
+from tests.lab.relay import as_ops
+from tests.package.built import DIST
+from tests.package.steps import shells_and_commands
+from tests.walk.test_tutorial_walk import Walk, machines
+from tests.walk.tmux import Tmux
+
+__all__ = ["machines"]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("built")]
+#: Only this node sees the installed package.
+_INSTALL = """
+for folder in /usr /var/lib/dpkg; do
+  layers=/run/layers$folder
+  mkdir -p "$layers/upper" "$layers/work"
+  mount -t overlay -o "lowerdir=$folder,upperdir=$layers/upper,workdir=$layers/work" overlay "$folder"
+done
+dpkg --log=/dev/null --no-triggers -i "$0"
+rm -r /home/ops/.ssh
+"""
+
+
+class KeylessWalk(Walk):
+    def join(self) -> None:
+        app, one, two = self.app, self.lab.nodes["one"], self.lab.nodes["two"]
+        token = one.docker("swarm", "join-token", "-q", "worker").strip()
+        app.keys(":")
+        app.type("tokens")
+        app.keys("Enter")
+        app.wait("SWMTKN")
+        app.answer("w")
+        app.until(lambda screen: token in "".join(screen.split()), "the token")
+        two.docker("swarm", "join", "--token", token, one.address)
+        app.keys("2")
+        self.row(r"two +worker +● ready")
+
+    def open_a_shell_on_two(self) -> None:
+        self.app.keys("x")
+        self.app.wait("Connect through the relay (temporary)")
+        self.app.answer("y")
+
+
+def test_the_tutorial_then_50_shells_and_50_commands(machines: Lab) -> None:
+    one = machines.nodes["one"]
+    one.run("sh", "-ec", _INSTALL, str(next(DIST.glob("*.deb"))))
+    with Tmux(as_ops(one, via_swarm=False, installed="dnet-tui")) as app:
+        KeylessWalk(app, machines).follow_the_tutorial()
+        app.keys("3", "g", "g")
+        shells_and_commands(app, "mysql", rounds=50)
