@@ -5,16 +5,20 @@ BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 DEV    := $(VENV)/.installed-dev
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
-PYTEST := PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20
+run_tests = PYTHONDONTWRITEBYTECODE= $(1)/bin/python -m pytest --maxfail=20 -rfE --junitxml=$(REPORTS)/$(2).xml
+REPORTS := build/test-reports
+# The Python of the walks and lab tests. CI chooses the version that the packages bundle.
+LAB_PYTHON ?= $(PYTHON)
+LAB_VENV := $(if $(filter $(PYTHON),$(LAB_PYTHON)),$(VENV),.venv-$(notdir $(LAB_PYTHON)))
 LABS   ?= 4
 QUICK  := $(addprefix tests/unit/,actions alarms capture details forms names state tables text trace traffic)
-LAB_SUITES := tests/differential tests/walk tests/contract tests/lab
-SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(LAB_SUITES)
+LAB_SUITES := tests/differential tests/walk tests/contract tests/lab tests/package
+SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/walk,$(LAB_SUITES))
 # Rebuild the virtual environment if its Python was removed or replaced by another version.
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-simulated test-lab newest lock check lint types bench lab dist image test-dist screenshots clean help
+.PHONY: run demo quick test test-all test-simulated test-lab newest lock check lint types bench lab dist image test-dist screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -26,17 +30,26 @@ demo: $(STAMP) ## start dnet-tui on the built-in demo cluster
 	@$(BIN)/dnet-tui --demo $(ARGS)
 
 quick: check ## run the linters, type checks and the unit tests that need no engine or terminal
-	$(PYTEST) -n 2 $(QUICK)
+	$(call run_tests,$(VENV),quick) -n 2 $(QUICK)
 
-test: test-simulated test-lab ## run all checks and tests; DNET_LAB=require fails instead of skipping tests that need a real Swarm
+test: ## run the checks and all but the slow tests, and list what was skipped; DNET_LAB=require fails without a real Swarm
+	@rm -rf $(REPORTS)
+	@$(MAKE) --no-print-directory --keep-going test-simulated test-lab; status=$$?; \
+	  [ ! -d $(REPORTS) ] || $(BIN)/python -m tests.summary $(REPORTS)/*.xml; exit $$status
+
+test-all: ## install what the tests need, build the packages, and run every test (needs root; takes over an hour)
+	sh tests/lab/packages.sh all
+	@$(MAKE) --no-print-directory dist
+	@DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test
 
 # Tests spend part of their time waiting, so there are more workers than cores.
 test-simulated: check ## run the linters, type checks and all tests that need no real Swarm
-	$(PYTEST) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
+	$(call run_tests,$(VENV),simulated) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
 
-test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
-	$(PYTEST) -n $(LABS) --dist loadfile --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS)
-	$(PYTEST) -m alone tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ])
+test-lab: ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
+	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev
+	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadfile --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS)
+	$(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ])
 
 newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest
@@ -72,7 +85,7 @@ image: dist ## build the container image with Docker, and save it in dist/ for `
 	cd dist && file=dnet-tui-image-$$(uname -m).tar && docker save dnet-tui >$$file && gzip $$file && sha256sum $$file.gz >>SHA256SUMS
 
 test-dist: dist ## test the tarball, .deb and image on minimal Debian root filesystems and in the lab (needs root)
-	DNET_LAB=require $(BIN)/python -m pytest tests/package $(ARGS)
+	DNET_LAB=require DNET_SLOW=1 $(BIN)/python -m pytest tests/package $(ARGS)
 
 screenshots: $(DEV) ## regenerate screenshots/ by running dnet-tui on the demo cluster, and in the lab (needs root) for the tutorial
 	$(BIN)/python -m screenshots.make
@@ -80,7 +93,7 @@ screenshots: $(DEV) ## regenerate screenshots/ by running dnet-tui on the demo c
 	DNET_SCREENSHOTS=1 $(BIN)/python -m pytest tests/walk/test_tutorial_walk.py
 
 clean: ## remove dist/, the virtual environments and caches
-	rm -rf dist $(VENV) .venv-newest .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	rm -rf build dist $(VENV) .venv-* .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 
 $(STAMP): requirements.txt scripts/venv.sh
 	@sh scripts/venv.sh $(PYTHON) $(VENV) requirements.txt

@@ -8,15 +8,33 @@ if ! "$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
   echo "dnet-tui needs Python 3.11 or newer; $python is $("$python" -V 2>&1 || echo missing)." >&2
   exit 1
 fi
-if ! "$dir/bin/python" -m pip --version >/dev/null 2>&1; then
-  if ! "$python" -c 'import ensurepip' >/dev/null 2>&1; then
-    echo "Installing Debian's python3-venv, which Python needs here …" >&2
-    if [ "$(id -u)" = 0 ]; then sudo=; else sudo=sudo; fi
-    $sudo apt-get update -q >/dev/null
-    $sudo apt-get install -y -q --no-install-recommends python3-venv >/dev/null
+
+# Debian's Python lacks ensurepip unless python3-venv is installed. This unpacks pip's own package, which needs no root.
+install_debian_pip() (
+  work=$(mktemp -d) target=$(cd "$dir" && pwd)/bin/python
+  trap 'rm -rf "$work"' EXIT
+  cd "$work"
+  mkdir -p lists/partial
+  set -- -qq -o Dir::State::Lists="$work/lists" -o Dir::Cache="$work" -o APT::Sandbox::User=root
+  apt-get "$@" update >log 2>&1 || true # one broken source does not matter
+  if ! apt-get "$@" download python3-pip-whl >>log 2>&1; then
+    cat log >&2
+    echo "$python has no pip, and none could be downloaded. Install the package python3-venv." >&2
+    exit 1
   fi
+  dpkg -x ./*.deb .
+  set -- usr/share/python-wheels/pip-*.whl
+  "$target" "$1/pip" install --quiet --no-index "$1"
+)
+
+if ! "$dir/bin/python" -m pip --version >/dev/null 2>&1; then
   echo "Making the environment $dir …" >&2
-  "$python" -m venv --clear "$dir"
+  if "$python" -c 'import ensurepip' >/dev/null 2>&1; then
+    "$python" -m venv --clear "$dir"
+  else
+    "$python" -m venv --clear --without-pip "$dir"
+    install_debian_pip
+  fi
 fi
 for lock in "$@"; do
   echo "Installing $(grep -c == "$lock") packages of $lock into $dir; this takes a while the first time …" >&2

@@ -70,6 +70,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items.sort(key=lambda item: not (item.get_closest_marker("lab") and item.path.stem in _SLOWEST))
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if item.get_closest_marker("slow") and not os.environ.get("DNET_SLOW"):
+        item.add_marker(pytest.mark.skip(reason="slow; DNET_SLOW=1 includes them"))
+
+
 def pytest_collection_finish() -> None:
     """Keeps the garbage collector from scanning thousands of collected tests again and again."""
     gc.freeze()

@@ -29,8 +29,13 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: |
+            3.11
+            3.13
       # The lab installs the distribution's docker.io, which conflicts with the runner's Docker packages.
       - run: sudo apt-get remove -y docker-ce docker-ce-cli containerd.io
       # The lab gives each node its own /home, so the checkout must be outside it.
       - run: sudo cp -r "$GITHUB_WORKSPACE" /opt/dnet-tui
-      - run: sudo --preserve-env=CI bash /opt/dnet-tui/.ci/run
+      - run: sudo --preserve-env=CI env "PATH=$PATH" bash /opt/dnet-tui/.ci/run

@@ -7,7 +7,6 @@ import os
 import pty
 import re
 import select
-import shutil
 import signal
 import subprocess
 import sys
@@ -20,6 +19,7 @@ from typing import Any
 import pytest
 
 from tests.fake import ThreadedFakeServer
+from tests.needs import needs_docker
 
 DEADLINE = 60.0
 
@@ -169,10 +169,10 @@ def test_missing_engine_gives_a_one_line_error() -> None:
     assert b"/nowhere/docker.sock" in result.stderr
 
 
-@pytest.mark.skipif(shutil.which("docker") is None, reason="needs the docker CLI")
+@needs_docker
 def test_deploy_without_changes_prints_a_message(swarm: str, tmp_path: Path) -> None:
     # GIVEN a compose file without services
-    (tmp_path / "c.yaml").write_text("services: {}\n")
+    (tmp_path / "c.yaml").write_text("version: '3.8'\nservices: {}\n")
     # WHEN it is deployed THEN it succeeds, with a message
     result = run(swarm, "do", "--", "docker", "stack", "deploy", "-c", str(tmp_path / "c.yaml"), "none")
     assert (result.returncode, result.stdout) == (0, b"none already matches the file; nothing changes\n")

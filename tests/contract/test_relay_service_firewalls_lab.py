@@ -24,7 +24,7 @@ from tests.lab.relay import CREATE, WORKERS, as_ops, assert_nothing_added, inven
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 
 __all__ = ["test_exec_and_cp", "test_forward"]  # they run here on this module's shop
-pytestmark = [pytest.mark.lab, slow]
+pytestmark = pytest.mark.lab
 
 _MANAGER = "manager1"
 _NODES = (
@@ -51,7 +51,9 @@ _CASES = {
 }
 
 
-@pytest.fixture(scope="module", params=_CASES)
+@pytest.fixture(
+    scope="module", params=[pytest.param(name, marks=() if name == "ufw-everywhere" else slow) for name in _CASES]
+)
 def case(request: pytest.FixtureRequest) -> Case:
     return _CASES[request.param]
 

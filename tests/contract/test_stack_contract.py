@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import shutil
 import tempfile
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
@@ -28,9 +27,10 @@ from backends.change.stack.revisions import read_revisions
 from backends.change.steps import Recorder
 from backends.model import Kind
 from tests.fake import FakeServer
+from tests.needs import needs_docker
 from tests.unit.cluster.test_on_fake import cluster_on
 
-pytestmark = pytest.mark.skipif(shutil.which("docker") is None, reason="needs the docker CLI")
+pytestmark = needs_docker
 
 FILE = """services:
   web:
@@ -43,6 +43,7 @@ FILE = """services:
 networks: {front: {}}
 secrets:
   key: {file: ./key}
+version: "3.8"
 """
 
 
@@ -166,7 +167,7 @@ async def test_port_in_use_is_refused_in_the_plan(tmp_path: Path) -> None:
     async with _project(tmp_path) as project:
         # GIVEN a service that publishes 8080
         await project.done(await project.planned(line="docker service create --name shop -p 8080:80 nginx"))
-        text = 'services:\n  web:\n    image: nginx\n    ports: ["8080:80"]\nnetworks: {front: {}}\n'
+        text = 'version: "3.8"\nservices:\n  web:\n    image: nginx\n    ports: ["8080:80"]\nnetworks: {front: {}}\n'
         # WHEN a new service publishes it too THEN that is reported before anything is created
         (taken,) = await project.plan(text=text)  # type: ignore[misc]
         assert (taken.message, taken.suggestion) == ("service web: 8080 is published by shop", "8081 is free")
@@ -201,8 +202,8 @@ async def test_partial_deploy_reports_completed_steps(tmp_path: Path) -> None:
 
 async def test_unchanged_deploy_does_not_warn_about_the_registry(tmp_path: Path) -> None:
     async with _project(tmp_path) as project:
-        await project.done(await project.planned("", "services:\n  app: {image: nosuch/app:1}\n"))
-        update = await project.planned("", "services:\n  app: {image: nosuch/app:2}\n")
+        await project.done(await project.planned("", "version: '3.8'\nservices:\n  app: {image: nosuch/app:1}\n"))
+        update = await project.planned("", "version: '3.8'\nservices:\n  app: {image: nosuch/app:2}\n")
         assert "could not be accessed on a registry" in update.plan.footnotes[0]
         await project.done(update)
         again = await project.planned()
@@ -213,7 +214,7 @@ async def test_registry_credentials_are_sent_to_a_failing_service(tmp_path: Path
     async with _project(tmp_path) as project:
         # GIVEN a service whose tasks fail, and one that lacks no task
         project.server.world.failing = [("registry.example/private", 1, "pull access denied")]
-        text = "services:\n  private: {image: registry.example/private}\n"
+        text = "version: '3.8'\nservices:\n  private: {image: registry.example/private}\n"
         text += "  idle: {image: registry.example/idle, deploy: {replicas: 0}}\n"
         await project.done(await project.planned("--resolve-image never", text))
         # WHEN there are no credentials THEN there is nothing to write
@@ -290,7 +291,8 @@ async def test_deploying_an_exported_file_changes_nothing(tmp_path: Path) -> Non
 
 
 async def test_existing_network_and_volume_keep_their_settings(tmp_path: Path) -> None:
-    text = """services:
+    text = """version: "3.8"
+services:
   db: {image: "valkey:8", networks: [back], volumes: ["data:/data"]}
 networks: {back: {internal: false}}
 volumes: {data: {driver_opts: {o: size=1m}}}

@@ -23,7 +23,7 @@ from tests.lab.night import power_off, power_on, publish_log
 from tests.lab.relay import CREATE, slow
 from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec, NodeUser
 
-pytestmark = [pytest.mark.lab, slow]
+pytestmark = pytest.mark.lab
 
 _JOURNALD = Path("/lib/systemd/systemd-journald")
 _NODES = (
@@ -61,6 +61,7 @@ def since_then(lab: Lab, started: float, node: str = "one") -> Report:
     return report
 
 
+@slow
 def test_health_checks_standalone_containers_and_a_full_disk(swarm: Lab) -> None:
     # GIVEN
     started, worker = time.time(), swarm.nodes["worker"]
@@ -133,6 +134,7 @@ def test_a_deploy_with_dnet_tui_is_one_incident_with_its_revision_and_command(sw
     assert everything.only("change")["title"] == "docker node update --label-add tier=db worker"
 
 
+@slow
 def test_an_engine_restart_and_a_cut_cable(swarm: Lab) -> None:
     # GIVEN
     started, worker = time.time(), swarm.nodes["worker"]
@@ -156,6 +158,7 @@ def test_an_engine_restart_and_a_cut_cable(swarm: Lab) -> None:
     assert cut.only("node-lost")["cause"] == "its heartbeats did not reach a manager"
 
 
+@slow
 def test_the_log_of_a_stopped_engine_is_read_over_ssh(swarm: Lab) -> None:
     time.sleep(35)  # so that it is not part of an earlier outage
     started, worker = time.time(), swarm.nodes["worker"]
@@ -171,6 +174,7 @@ def test_the_log_of_a_stopped_engine_is_read_over_ssh(swarm: Lab) -> None:
     assert report.gaps_of("worker").keys() == {"engine", "kernel log"}
 
 
+@slow
 def test_a_log_level_above_info_is_a_gap() -> None:
     nodes = (NodeSpec("one", role="manager", engine_options=("--log-level=warn",)),)
     with labs.borrowed(LabSpec(f"quiet-{os.getpid()}", nodes, sample=False)) as lab:
@@ -186,6 +190,7 @@ def test_a_log_level_above_info_is_a_gap() -> None:
 
 
 @pytest.mark.skipif(not (_JOURNALD.exists() and shutil.which("journalctl")), reason="needs systemd's journald")
+@slow
 def test_the_journal_is_read_by_members_of_its_group(swarm: Lab) -> None:
     # GIVEN a node whose engine and kernel log to a real journald, and a container that forges the engine's message
     node = swarm.nodes["three"]
@@ -225,6 +230,7 @@ def test_the_journal_is_read_by_members_of_its_group(swarm: Lab) -> None:
     assert ("engine-restarted", "three") not in allowed.subjects
 
 
+@slow
 def test_a_new_leader_and_a_lost_quorum(swarm: Lab) -> None:
     def has_leader(name: str) -> bool:
         nodes: Any = swarm.nodes[name].api("GET", "/nodes", timeout=3)

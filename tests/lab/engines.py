@@ -28,6 +28,11 @@ def missing() -> list[Engine]:
     return [engine for engine in ENGINES if not (cache_folder() / engine).is_dir()]
 
 
+def cli_folder() -> Path:
+    """The folder of the lab's own docker CLI. Lab tests do not depend on the version that the machine has."""
+    return cache_folder() / "cli-current/bin"
+
+
 def cli_29() -> Path | None:
     """The docker CLI of version 29, if it has been fetched."""
     path = cache_folder() / "cli/bin/docker"

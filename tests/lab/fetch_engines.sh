@@ -2,11 +2,13 @@
 # Unpack the Docker versions that the tests use into a cache folder; nothing is installed. Run as root.
 #   current/  dockerd and containerd of Debian sid (28.5 or newer), or else of Debian 13 (26.1)
 #   old/      those of Debian 12 (20.10)
+#   cli-current/  the docker CLI of Debian sid, or else of Debian 13, which the lab uses instead of the machine's
 #   cli/      the docker CLI 29 of conda-forge, where micromamba is installed
 #   compose-current/  Docker Compose of Debian sid (2.40 or newer), or else of Debian 13
 #   compose-old/      that of Debian 13 (2.26), which the container image has
 #   compose-5/        that of conda-forge, where micromamba is installed
 #   traefik/  Traefik 3 of conda-forge, where micromamba is installed
+#   traefik-2/  Traefik 2, likewise, with the argument `all`
 # A folder that exists is kept: delete it to fetch it again.
 set -eu
 
@@ -52,12 +54,21 @@ fetch_compose() {
     unpack "$1" docker-compose && "$work/root/usr/bin/docker-compose" version && mv "$work/root/usr" "$cache/$2"
 }
 
+# fetch_cli SUITE
+fetch_cli() {
+    unpack "$1" docker-cli && "$work/root/usr/bin/docker" --version && mv "$work/root/usr" "$cache/cli-current"
+}
+
 if [ ! -d "$cache/current" ] && ! fetch sid current; then
     echo "WARNING: Debian sid's engine is not available; the lab's current engine is Debian 13's 26.1." >&2
     fetch trixie current
 fi
 if [ ! -d "$cache/old" ]; then
     fetch bookworm old
+fi
+if [ ! -d "$cache/cli-current" ] && ! fetch_cli sid; then
+    echo "WARNING: Debian sid's docker CLI is not available; the lab uses Debian 13's 26.1." >&2
+    fetch_cli trixie
 fi
 if [ ! -x "$cache/cli/bin/docker" ]; then
     rm -rf "$cache/cli"
@@ -80,4 +91,9 @@ if [ ! -x "$cache/traefik/bin/traefik" ]; then
     rm -rf "$cache/traefik"
     micromamba create -q -y -p "$cache/traefik" --override-channels -c conda-forge --no-deps 'traefik=3' ||
         echo "WARNING: Traefik is not available (it needs micromamba); the tests that trace URLs through it are skipped." >&2
+fi
+if [ "${1:-}" = all ] && [ ! -x "$cache/traefik-2/bin/traefik" ]; then
+    rm -rf "$cache/traefik-2"
+    micromamba create -q -y -p "$cache/traefik-2" --override-channels -c conda-forge --no-deps 'traefik=2' ||
+        echo "WARNING: Traefik 2 is not available (it needs micromamba); its test is skipped." >&2
 fi

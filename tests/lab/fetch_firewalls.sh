@@ -27,4 +27,4 @@ done
 # The install script would choose this policy. Without one, polkit refuses even root.
 policy=$work/root/usr/share/polkit-1/actions/org.fedoraproject.FirewallD1
 cp "$policy.server.policy.choice" "$policy.policy"
-mv -T "$work/root" "$cache/firewalls"
+mv -T "$work/root" "$cache/firewalls" 2>/dev/null || [ -d "$cache/firewalls" ] # another test was faster

@@ -45,7 +45,7 @@ with socket.create_server(("", int(sys.argv[1]))) as server:
 """
 
 #: The ``PATH`` of a login. The caller's may begin with the slow wrappers of a version manager such as pyenv.
-_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_PATH = f"{engines.cli_folder()}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 #: Many engines share few cores. Go then wastes less CPU with one thread each and rarer garbage collection.
 _GO = {"GOMAXPROCS": "1", "GOGC": "400"}

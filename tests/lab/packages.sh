@@ -1,8 +1,14 @@
 #!/bin/sh
 # Install what the lab needs from Debian's or Ubuntu's own packages, and fetch
 # its engines. Run as root. Does nothing, and needs no network, if everything
-# is already installed.
+# is already installed. `packages.sh all` adds what only the slow tests need.
 set -eu
+
+scope=${1:-}
+if [ "$(id -u)" != 0 ]; then
+    echo "The lab needs root: run this again with sudo. \`make test\` works without." >&2
+    exit 1
+fi
 
 policy=/usr/sbin/policy-rc.d
 
@@ -17,6 +23,12 @@ wanted() {
     printf '%s\n' rootlesskit slirp4netns uidmap
     # Completion is tried in each shell, the manual page in groff.
     printf '%s\n' zsh fish groff-base
+    # For faults and their fixes, and a proxy without labels.
+    printf '%s\n' conntrack nftables haproxy
+    if [ "$scope" = all ]; then
+        # For load balancers, bridge filters, the relay on ARM, the journal and the packages.
+        printf '%s\n' ipvsadm kmod ebtables qemu-user systemd debootstrap
+    fi
     # Debian 13 split the client off; Debian 12 and Ubuntu ship it in docker.io.
     if apt-cache show docker-cli >/dev/null 2>&1; then
         echo docker-cli
@@ -46,7 +58,8 @@ if [ -n "$(missing)" ]; then
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
         $(missing)
 fi
-sh "$(dirname "$0")/fetch_engines.sh"
+sh "$(dirname "$0")/fetch_engines.sh" "$scope"
+sh "$(dirname "$0")/fetch_firewalls.sh"
 
 # Debian 12 has only Compose 1, so the fetched one becomes the docker CLI's plugin. One that is there already stays.
 plugin=/usr/local/lib/docker/cli-plugins/docker-compose

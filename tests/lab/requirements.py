@@ -10,7 +10,6 @@ from tests.lab import cgroups, engines
 
 _COMMANDS = {
     "dockerd": "docker.io",
-    "docker": "docker.io, or docker-cli from Debian 13 on",
     "containerd": "containerd",
     "iptables": "iptables",
     "ip": "iproute2",
@@ -24,13 +23,10 @@ _COMMANDS = {
 }
 
 
-def search_administrators_folders() -> None:
-    """Let programs in the sbin folders be found, which su leaves out of PATH."""
-    folders = os.environ.get("PATH", os.defpath).split(os.pathsep)
-    for folder in ("/usr/local/sbin", "/usr/sbin", "/sbin"):
-        if folder not in folders:
-            folders.append(folder)
-    os.environ["PATH"] = os.pathsep.join(folders)
+def _extend_path() -> None:
+    """Adds the lab's docker CLI, and the sbin folders, which su leaves out."""
+    folders = [str(engines.cli_folder()), *os.get_exec_path(), "/usr/local/sbin", "/usr/sbin", "/sbin"]
+    os.environ["PATH"] = os.pathsep.join(dict.fromkeys(folders))
 
 
 def why_not() -> str | None:
@@ -39,12 +35,14 @@ def why_not() -> str | None:
         return "the lab needs Linux"
     if os.geteuid() != 0:
         return "the lab needs root"
-    search_administrators_folders()
+    _extend_path()
     missing = [package for name, package in _COMMANDS.items() if shutil.which(name) is None]
     if missing:
         return f"the lab needs packages: {'; '.join(missing)} (tests/lab/packages.sh installs them)"
     if absent := engines.missing():
         return f"the lab needs the {' and the '.join(absent)} engine (tests/lab/packages.sh fetches them)"
+    if not engines.cli_folder().is_dir():
+        return "the lab needs its own docker CLI (tests/lab/packages.sh fetches it)"
     if not cgroups.hierarchies():
         return "the lab needs cgroups at /sys/fs/cgroup"
     return None

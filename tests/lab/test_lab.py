@@ -210,7 +210,9 @@ def test_lab_ends_when_its_owner_is_killed(spare_name: str) -> None:
     assert not Path("/run/netns", spare_name).exists()
 
 
+@pytest.mark.lab
 def test_host_namespaces_are_never_attributed_to_a_lab() -> None:
+    require_lab()
     # GIVEN an anchor that has made a namespace, of a lab that was started from where other processes live
     home = {ANCHOR_VARIABLE: "machine-own", HOME_VARIABLE: processes.home()}
     with subprocess.Popen(["unshare", "-n", "sleep", "1000"], env={**os.environ, **home}) as anchor:

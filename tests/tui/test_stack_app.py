@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 
-import pytest
 from textual import events
 
+from tests.needs import needs_docker
 from tests.tui.test_changing_app import stage
 
-pytestmark = pytest.mark.skipif(shutil.which("docker") is None, reason="needs the docker CLI")
+pytestmark = needs_docker
 
 
 async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
     async with stage("stacks") as s:
         # WHEN a compose file is pasted, as terminals send it
-        s.app.main.on_paste(events.Paste("services:\r  web:\r    image: nginx:1\r"))
+        s.app.main.on_paste(events.Paste("version: '3.8'\rservices:\r  web:\r    image: nginx:1\r"))
         # THEN a command names it, and lacks only the name
         line = s.app.workspace.command.text
         assert line.startswith("docker stack deploy --compose-file ")
@@ -27,15 +26,15 @@ async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
         await s.pilot.press("tab", "enter")
         await s.see("neu deployed in ")
         # GIVEN an error in the file
-        path.write_text("services:\n  web:\n    imagee: nginx:2\n")
+        path.write_text("version: '3.8'\nservices:\n  web:\n    imagee: nginx:2\n")
         # WHEN the stack is deployed once more, from the same file
         await s.until(lambda: "neu" in s.app.workspace.cluster.snapshot.stacks, "the stack")
         await s.pilot.press("g", "g", "down", "E")
         # THEN the error is shown under its line, with what would be right
         await s.see("did you mean image?")
-        await s.see("3      imagee: nginx:2")
+        await s.see("4      imagee: nginx:2")
         # WHEN it is fixed and read again, THEN the plan has what changes
-        path.write_text("services:\n  web:\n    image: nginx:2\n")
+        path.write_text("version: '3.8'\nservices:\n  web:\n    image: nginx:2\n")
         await s.pilot.press("r")
         await s.see("nginx:1 → 2")
         await s.pilot.press("escape")
@@ -44,7 +43,9 @@ async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
 
 async def test_a_repeated_deploy_of_a_failing_stack_fails_again(tmp_path: Path) -> None:
     path = tmp_path / "stack.yaml"
-    path.write_text("services:\n  web: {image: 'shop/worker:1.10', deploy: {restart_policy: {condition: none}}}\n")
+    path.write_text(
+        "version: '3.8'\nservices:\n  web: {image: 'shop/worker:1.10', deploy: {restart_policy: {condition: none}}}\n"
+    )
     async with stage("stacks") as s:
         # GIVEN a stack whose image does not start
         await s.line(f"docker stack deploy -d -c {path} neu")

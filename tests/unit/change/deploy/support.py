@@ -5,20 +5,18 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import shutil
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-
-import pytest
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.run.bound import Prepared
 from backends.change.run.watch import interest_for
 from backends.change.stack.revisions import read_stack, references
+from tests import needs
 from tests.contract.test_changer_contract import ChangerHarness
 
-needs_compose = pytest.mark.skipif(shutil.which("docker") is None, reason="needs the docker CLI with Compose")
+needs_compose = needs.needs_compose
 DEPLOY = "dnet-tui deploy --resolve-image never --skip-checks"
 
 
