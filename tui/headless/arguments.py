@@ -168,7 +168,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
             "--confirm",
             "",
             "NAME",
-            "the container, task or service name again; required to overwrite files in a context marked production",
+            "the container, task or service name again; required to overwrite its files in production",
         ),
         _TIMEOUT,
     ),

@@ -45,7 +45,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         async with terminal:
             if progress_task is not None:
                 sys.stderr.write(_CLEAR_ROW)
-            await _confirm(overwrite, line.name, args, connection.production)
+            await _confirm(overwrite, line.name, args, connection.production and line.into)
 
     try:
         if line.into:
@@ -87,7 +87,7 @@ async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production:
 
     Confirmation is needed in two cases:
 
-    - The docker context is marked production.
+    - The files are in a container of a cluster that is marked production.
     - A file cannot be replaced atomically, so a failed copy would destroy it. A bind-mounted file is an example.
     """
     loss = " ".join(overwrite.messages(name))

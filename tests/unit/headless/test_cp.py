@@ -222,14 +222,11 @@ async def test_production_overwrite_requires_confirm(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("source", ["toolbox:/etc/hostname", "toolbox:/etc/."])
-async def test_production_local_overwrite_requires_confirm(tmp_path: Path, source: str) -> None:
-    (tmp_path / "hostname").write_text("precious")
-    args = Arguments("cp", positionals=(source, str(tmp_path)))
+@pytest.mark.parametrize("confirm", ["", "toolbox"])
+async def test_production_local_overwrite_needs_no_confirm(tmp_path: Path, source: str, confirm: str) -> None:
+    (tmp_path / "hostname").write_text("last night's")
     async with connected(production=True) as connection:
-        with pytest.raises(UsageError, match=r"overwrites \S+/hostname on this machine.* --confirm toolbox"):
-            await cp.run(connection, args)
-        assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"hostname": "precious"}
-        await cp.run(connection, replace(args, confirm="toolbox"))
+        await cp.run(connection, Arguments("cp", positionals=(source, str(tmp_path)), confirm=confirm))
         assert (tmp_path / "hostname").read_bytes() == await text_of(connection, "toolbox", "/etc/hostname")
 
 
@@ -238,9 +235,7 @@ async def test_local_mode_change_is_reported(tmp_path: Path, source: str, capsys
     (tmp_path / "hostname").touch(0o600)
     args = Arguments("cp", positionals=(source, str(tmp_path)))
     async with connected(production=True) as connection:
-        with pytest.raises(UsageError, match=r"hostname will have mode 0644 \(was 0600\)"):
-            await cp.run(connection, args)
-        await cp.run(connection, replace(args, confirm="toolbox"))
+        await cp.run(connection, args)
     assert "hostname now has mode 0644 (was 0600)" in capsys.readouterr().err
 
 
