@@ -60,7 +60,6 @@ class SwarmCluster(EngineCluster):
         providers: Sequence[LinkProvider] = (),
         relay: RelayPolicy | None = None,
         failover: bool = True,
-        on_demand: bool = False,
     ) -> None:
         """Creates a cluster whose main connection is ``engine``.
 
@@ -70,8 +69,6 @@ class SwarmCluster(EngineCluster):
         - ``connect_nodes``: if false, no other node is ever contacted.
         - ``relay``: decides whether a temporary swarm service may be used instead of SSH.
         - ``failover``: if true, the cluster switches to another manager when ``engine`` fails.
-        - ``on_demand``: if true, the ``watch`` method opens no connections. A node is then contacted only by
-          ``connect_all`` or by a request to that node.
         """
         super().__init__(engine, interest=interest)
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
@@ -83,7 +80,8 @@ class SwarmCluster(EngineCluster):
         self._links: dict[str, NodeLink] = {}
         """The connections to the other nodes that have been contacted, by node ID."""
         self._connect_all = self._syncing = False
-        self._on_demand = on_demand
+        self.on_demand = False
+        """If true, ``watch`` opens no connections: only ``connect_all`` or a request to a node does."""
         self._leaving: set[asyncio.Task[None]] = set()
         self._notify_timer: asyncio.TimerHandle | None = None
         self._first_link, self._may_switch = engine.link, failover and connect_nodes
@@ -138,7 +136,7 @@ class SwarmCluster(EngineCluster):
         The first time that the UI needs per-node data, such as volumes, this connects to all nodes.
         """
         super().watch(interest)
-        if not self._on_demand and (interest.load or interest.traffic or interest.kinds & PER_NODE):
+        if not self.on_demand and (interest.load or interest.traffic or interest.kinds & PER_NODE):
             self.connect_all()
 
     def connect_all(self) -> None:
@@ -413,7 +411,6 @@ def open_swarm(
     providers: Sequence[LinkProvider] = (),
     relay: RelayPolicy | None = None,
     failover: bool = True,
-    on_demand: bool = False,
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
@@ -431,5 +428,4 @@ def open_swarm(
         providers=providers,
         relay=relay,
         failover=failover,
-        on_demand=on_demand,
     )

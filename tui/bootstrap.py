@@ -6,6 +6,7 @@ This module is imported only after the startup screen has been drawn.
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import functools
 import logging
 import os
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from tui.config import Settings
     from tui.config_nodes import NodeMappings
     from tui.look.tokens import ColorMode
+    from tui.start.known_swarms import KnownSwarms
 
 _log = logging.getLogger("dnet")
 
@@ -81,6 +83,12 @@ class Composition:
         demo = self._options.demo or self._options.scene
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
+    @functools.cached_property
+    def _known_swarms(self) -> KnownSwarms:
+        from tui.start.known_swarms import KnownSwarms
+
+        return KnownSwarms()
+
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
         """Returns the first cluster connection to open, and a flag: whether to show the demo if Docker does not
         respond.
@@ -97,7 +105,7 @@ class Composition:
             return self.demo(), False
         for name in options.other_contexts if options.via_swarm else ():
             with contextlib.suppress(BackendError):  # reported when the context is opened
-                self._relay(resolve(None, name, os.environ, self._home), named=True)
+                self._relay(self._config, resolve(None, name, os.environ, self._home), named=True)
         if responses is not None:
             return self._session(*responses, named=True), options.demo_if_none
         try:
@@ -155,10 +163,11 @@ class Composition:
         """
         questions = QuestionQueue()
         try:
-            cluster = self._swarm(spec, prefetch, questions, self._relay(spec, named=named))
+            cluster = self._swarm(spec, prefetch, questions, self._relay(self._config, spec, named=named))
         except BackendError as error:
             return self._failed_session(spec.url, error, spec.context)
         banner = banner_of(spec, self._config, self._options)
+        may_tighten = self._config.swarms or self._config.stricter_contexts(spec, lambda url: True)
         return Session(
             cluster=cluster,
             question_queue=questions,
@@ -169,15 +178,50 @@ class Composition:
             name=engine_label(spec.context, spec.url),
             endpoint=spec.url,
             mark=banner.mark,
+            marked_by=banner.marked_by,
+            awaits_guards=bool(may_tighten),
+            update_guards=self._guard_updater(spec, cluster, named=named),
             journal=self._journal,
             open_recording=lambda: _open_recording(cluster),
             readonly=banner.readonly,
             record=self._config.record if self._config.record.while_open else None,
         )
 
-    def _relay(self, spec: EndpointSpec, *, named: bool) -> RelayPolicy:
+    def _guard_updater(
+        self, spec: EndpointSpec, cluster: SwarmCluster, *, named: bool
+    ) -> Callable[[Session], tuple[Session, Sequence[str]]] | None:
+        """Returns the function for ``Session.update_guards``. It also updates the policy of the relay service."""
+        if not self._config.swarms and not self._config.guarded_urls:
+            return None
+        from tui.start.swarm_guards import GuardTracker
+
+        tracker = GuardTracker(self._config, spec, self._known_swarms)
+
+        def update(session: Session) -> tuple[Session, Sequence[str]]:
+            if (found := tracker.update(cluster.snapshot.engine)) is None:
+                return session, ()
+            config, messages = found.config.inheriting(spec, found.others), list(found.problems)
+            try:
+                policy = self._relay(config, spec, named=named)
+            except UsageError as refused:
+                policy = self._relay(config, spec, named=False)
+                messages.append(str(refused))
+            cluster.relay_service.set_policy(replace(policy, record=cluster.relay_service.policy.record))
+            banner = banner_of(spec, config, self._options)
+            if banner.marked_by:
+                messages.append(f"This cluster is marked {banner.mark} by the context {banner.marked_by}.")
+            if not banner.readonly and (locked := [name for name in found.others if config.contexts[name].readonly]):
+                messages.append(f"The context {locked[0]} is read-only, but this connection to its cluster is not.")
+            session = dataclasses.replace(
+                session, mark=banner.mark, marked_by=banner.marked_by, readonly=banner.readonly, awaits_guards=False
+            )
+            return session, messages
+
+        return update
+
+    def _relay(self, config: Settings, spec: EndpointSpec, *, named: bool) -> RelayPolicy:
         policy = relay_policy(
-            self._config,
+            config,
             spec,
             readonly=self._options.readonly,
             config_missing=own_container.config_missing(),

@@ -26,12 +26,14 @@ from tui.config_guards import (
     ContextSettings,
     Mark,
     ViaSwarmSetting,
+    guard_lines,
     guarded_contexts,
     intended_guard,
     is_address,
     is_misplaced_guard,
     misspelled_contexts,
     settings_at,
+    strictest,
 )
 from tui.text.spelling import nearest
 
@@ -58,6 +60,7 @@ _SettingPath = tuple[str, ...]
 FPS = (1, 30)
 #: Valid docker context names.
 _CONTEXT = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.+-]*")
+_SWARM_ID = re.compile(r"[0-9a-z]{25}")
 #: Valid names for ``:`` aliases and commands.
 _WORD = re.compile(r"[a-z][a-z0-9-]*")
 _BROKEN_SCHEME = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
@@ -120,10 +123,11 @@ class Settings:
     """Whether shells and logs open in a panel next to the list (the dock) instead of on the full screen."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
     context_urls: Mapping[str, str] = field(default_factory=dict)
-    """The engine address of each docker context that has a safety setting in ``contexts``, by context name.
-
-    It is used to apply a context's ``via_swarm`` restriction when the user connects to the same engine with ``-H``.
-    """
+    """The engine address of each docker context that has a safety setting in ``contexts``, by context name."""
+    swarms: Mapping[str, ContextSettings] = field(default_factory=dict)
+    """Safety settings by swarm ID."""
+    swarm: ContextSettings = field(default_factory=ContextSettings)
+    """In the settings of one connection, what applies because of the swarm that it has reached."""
     nodes: Mapping[str, NodeMapping] = field(default_factory=dict)
     """SSH settings by node hostname, ID or name pattern."""
     aliases: Mapping[str, str] = field(default_factory=dict)
@@ -151,9 +155,37 @@ class Settings:
     def marks(self, spec: EndpointSpec) -> ContextSettings:
         """Returns the user's settings for an engine, such as read-only mode or a ``production`` label.
 
-        They come from the config file's ``[contexts.NAME]`` sections.
+        They come from the config file's ``[contexts.NAME]`` sections, and from ``swarm``.
         """
-        return settings_at(spec, self.contexts, self.context_urls)
+        return strictest(settings_at(spec, self.contexts, self.context_urls), self.swarm)
+
+    @property
+    def guarded_urls(self) -> dict[str, str]:
+        """The engine address of each ``[contexts.NAME]`` section that has a safety setting, by NAME."""
+        addresses = {name: name for name, entry in self.contexts.items() if is_address(name) and guard_lines(entry)}
+        return {**self.context_urls, **addresses}
+
+    def stricter_contexts(
+        self, spec: EndpointSpec, is_same_swarm: Callable[[str], bool] = lambda url: False
+    ) -> tuple[str, ...]:
+        """Returns the contexts at the same address or of the same swarm that have a safeguard which ``spec`` lacks."""
+        own = self.marks(spec)
+        same = (name for name, url in self.guarded_urls.items() if spec.is_at(url) or is_same_swarm(url))
+        return tuple(name for name in same if guard_lines(strictest(own, self.contexts[name])) != guard_lines(own))
+
+    def inheriting(self, spec: EndpointSpec, names: tuple[str, ...]) -> Settings:
+        """Returns the UI's settings for ``spec``, with the mark and relay restrictions of the contexts ``names``."""
+        other, own = strictest(*(self.contexts[name] for name in names)), self.marks(spec)
+        raises_mark = strictest(own, other).mark != own.mark
+        source = next((name for name in names if raises_mark and self.contexts[name].mark == other.mark), "")
+        asks = other.readonly or other.via_swarm == "ask"
+        inherited = ContextSettings(
+            mark=other.mark,
+            marked_by=source,
+            production_alias=source if other.mark == "production" else "",
+            via_swarm="never" if other.via_swarm == "never" else "ask" if asks else "",
+        )
+        return replace(self, swarm=strictest(self.swarm, inherited))
 
 
 class SettingsProblem(Struct, frozen=True):
@@ -179,16 +211,20 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     NAME would silently leave that context unprotected. So if NAME looks like a misspelling of an existing context,
     read-only mode is forced. Other unknown names are allowed, because the file may be shared between machines.
     """
-    from backends.contexts import list_contexts
+    from backends.contexts import EndpointSpec, list_contexts
 
     config, problems = load(Path(folders.config_file()), os.environ)
     guarded = guarded_contexts(config.contexts)
     if not guarded:
         return config, problems
     entries = list_contexts(os.environ, Path(folders.home()))
-    urls = {entry.name.casefold(): entry.url for entry in entries if not entry.problem and entry.name != "default"}
+    urls = {entry.name.casefold(): entry.url for entry in entries if not entry.problem}
+    if "default" in urls and any(map(EndpointSpec(urls["default"]).is_at, filter(is_address, config.contexts))):
+        del urls["default"]  # the section for its address replaces [contexts.default]
     config = replace(config, context_urls={name: urls[name.casefold()] for name in guarded if name.casefold() in urls})
-    for name, near in misspelled_contexts(config.contexts, [entry.name for entry in entries]):
+    ids = (name for name in guarded if _SWARM_ID.fullmatch(name) and not name.isalpha() and name not in urls)
+    misplaced = [(name, f"[swarms.{name}]") for name in ids]
+    for name, near in (*misspelled_contexts(config.contexts, [entry.name for entry in entries]), *misplaced):
         where = f"{folders.abbreviate(folders.config_file())}: contexts.{name}"
         problem = SettingsProblem(where, f"There is no such docker context. Did you mean {near}?", True)
         problems = (*problems, problem)
@@ -311,6 +347,7 @@ class _SettingsReader:
             "relay_image": self._image,
             "tools_image": lambda value, at: self._word(value, at) if value != "" else "",
             "contexts": self._named(self._context),
+            "swarms": self._named(self._swarm),
             "nodes": self._named(self._node),
             "aliases": self._aliases,
             "columns": self._columns,
@@ -333,9 +370,19 @@ class _SettingsReader:
                 parse_host(at[-1], "the entry")
             except BadAddress as error:
                 raise ValueError(f"{error} {error.hint}".strip()) from error
-        readers = {"mark": self._one_of(get_args(Mark)), "readonly": self._bool, "label": self._text}
-        readers |= {"via_swarm": self._one_of(get_args(ViaSwarmSetting)), "relay_image": self._image}
+        readers = self._guard_readers() | {"label": self._text, "relay_image": self._image}
         return ContextSettings(**self._read(table, at, readers))
+
+    def _swarm(self, table: Mapping[str, Any], at: _SettingPath) -> ContextSettings:
+        if not _SWARM_ID.fullmatch(at[-1]):
+            raise ValueError(
+                "Not a swarm ID, which has 25 lower-case letters and digits; :info shows it as cluster id."
+            )
+        return ContextSettings(**self._read(table, at, self._guard_readers()))
+
+    def _guard_readers(self) -> dict[str, Callable[[Any, _SettingPath], Any]]:
+        mark, via_swarm = self._one_of(get_args(Mark)), self._one_of(get_args(ViaSwarmSetting))
+        return {"mark": mark, "readonly": self._bool, "via_swarm": via_swarm}
 
     def _node(self, table: Mapping[str, Any], at: _SettingPath) -> NodeMapping:
         from backends.access.target import NodeMapping
@@ -525,7 +572,7 @@ class _SettingsReader:
 
     def _add_fault(self, at: _SettingPath, text: str, guard: str = "") -> None:
         misplaced = at[-1] == "readonly" or intended_guard(at[-1], None) == "via_swarm"  # in any TOML table
-        self.faults.append(_Fault(at, text, bool(guard) or misplaced))
+        self.faults.append(_Fault(at, text, bool(guard) or misplaced or at[0] == "swarms"))
 
     def _named(
         self, read: Callable[[Mapping[str, Any], _SettingPath], Any]

@@ -14,6 +14,7 @@ from msgspec import Struct
 if TYPE_CHECKING:
     from backends.contexts import EndpointSpec
 
+#: Strictest first, after the empty one.
 Mark = Literal["", "production", "staging"]
 #: Strictest first.
 ViaSwarmSetting = Literal["never", "ask", "always"]
@@ -33,7 +34,7 @@ GUARDS = {
 
 
 class ContextSettings(Struct, frozen=True, kw_only=True):
-    """One ``[contexts.NAME]`` section of the user's config file. NAME is a docker context or an engine address."""
+    """One ``[swarms.ID]`` or ``[contexts.NAME]`` section. NAME is a docker context or an engine address."""
 
     mark: Mark = ""
     readonly: bool = False
@@ -48,6 +49,30 @@ class ContextSettings(Struct, frozen=True, kw_only=True):
 
     It is computed, and cannot be set in the file.
     """
+    marked_by: str = ""
+    """The other context of the same swarm from which the UI has taken ``mark``. It is computed too."""
+
+
+def strictest(*entries: ContextSettings) -> ContextSettings:
+    """Merges sections: the strictest value of each safety setting wins, and the first value of any other setting."""
+    marks, modes = {entry.mark for entry in entries}, {entry.via_swarm for entry in entries}
+    texts = ("label", "relay_image", "production_alias", "marked_by")
+    return ContextSettings(
+        mark=next((mark for mark in get_args(Mark) if mark and mark in marks), ""),
+        readonly=any(entry.readonly for entry in entries),
+        via_swarm=next((mode for mode in get_args(ViaSwarmSetting) if mode in modes), ""),
+        **{name: next(filter(None, (getattr(entry, name) for entry in entries)), "") for name in texts},
+    )
+
+
+def guard_lines(entry: ContextSettings) -> list[str]:
+    """Returns the settings of a section that restrict something, as lines of the file."""
+    lines = {
+        f'mark = "{entry.mark}"': bool(entry.mark),
+        "readonly = true": entry.readonly,
+        f'via_swarm = "{entry.via_swarm}"': entry.via_swarm in ("never", "ask"),
+    }
+    return [line for line, is_set in lines.items() if is_set]
 
 
 def is_address(name: str) -> bool:
@@ -70,7 +95,9 @@ def settings_at(
     names = [spec.context] if spec.context in names else names
     # A different login at the same address is the same engine.
     addresses = [name for name in contexts if is_address(name) and spec.is_at(name)]
-    same = [name for name, url in urls.items() if name not in names and spec.is_at(url)]
+    same = [
+        name for name, url in urls.items() if name not in names and name.casefold() != "default" and spec.is_at(url)
+    ]
     modes = {"never" for name in (*names, *addresses, *same) if contexts[name].via_swarm == "never"}
     if any(contexts[name].readonly or contexts[name].via_swarm == "ask" for name in same):
         modes.add("ask")
@@ -93,8 +120,7 @@ def guarded_contexts(contexts: Mapping[str, ContextSettings]) -> list[str]:
     """Returns the names of the docker contexts that have a safety setting: ``mark``, ``readonly``, or a ``via_swarm``
     of ``never`` or ``ask``.
     """
-    named = ((name, entry) for name, entry in contexts.items() if not is_address(name))
-    return [name for name, entry in named if entry.mark or entry.readonly or entry.via_swarm in ("never", "ask")]
+    return [name for name, entry in contexts.items() if not is_address(name) and guard_lines(entry)]
 
 
 def misspelled_contexts(contexts: Mapping[str, ContextSettings], existing: Sequence[str]) -> Iterator[tuple[str, str]]:

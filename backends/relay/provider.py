@@ -62,9 +62,7 @@ class RelayProvider(LinkProvider):
     def __init__(
         self, cluster: RelayCluster, logins: Logins, engine_for: Callable[[NodeLink], Engine], policy: RelayPolicy
     ) -> None:
-        self._cluster, self._logins, self._engine_for, self._policy = cluster, logins, engine_for, policy
-        self.refusal = policy.refusal if policy.mode is ViaSwarm.NEVER else ""
-        self.confirmation = policy.confirmation
+        self._cluster, self._logins, self._engine_for, self.policy = cluster, logins, engine_for, policy
         self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
         self._image_ids: dict[str, str] = {}
@@ -89,7 +87,7 @@ class RelayProvider(LinkProvider):
     # -- LinkProvider -----------------------------------------------------------------------------------
 
     def link(self, node: Node, cluster: LinkListener) -> NodeLink:
-        if self._policy.mode is ViaSwarm.NEVER:
+        if self.policy.mode is ViaSwarm.NEVER:
             return self._logins.link(node, cluster)
         from backends.relay.switching import SwitchingLink
 
@@ -107,13 +105,26 @@ class RelayProvider(LinkProvider):
 
     # -- RelayControl --------------------------------------------------------------------------------------
 
+    def set_policy(self, policy: RelayPolicy) -> None:
+        """Replaces the policy once the swarm is known. A different policy ends any consent given under the old one."""
+        if policy != self.policy:
+            self.policy, self._consent = policy, Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
+
+    @property
+    def refusal(self) -> str:
+        return self.policy.refusal if self.policy.mode is ViaSwarm.NEVER else ""
+
+    @property
+    def confirmation(self) -> str:
+        return self.policy.confirmation
+
     @property
     def automatic(self) -> bool:
         return self._consent.automatic
 
     @property
     def relay_image(self) -> str:
-        return self._policy.image
+        return self.policy.image
 
     @property
     def served(self) -> frozenset[str]:
@@ -142,7 +153,7 @@ class RelayProvider(LinkProvider):
             await asyncio.gather(*map(self._cluster.reset, self.served))
             return await self._finish(wait=True)
 
-        self._consent, self._image_ids = Consent(relay_image=self._policy.image), {}
+        self._consent, self._image_ids = Consent(relay_image=self.policy.image), {}
         if self._ending is None or self._ending.done():
             self._ending = asyncio.create_task(end(), name="relay end")
         if problem := await asyncio.shield(self._ending):
@@ -284,7 +295,7 @@ class RelayProvider(LinkProvider):
             if isinstance(task, Task) and task.node_id in by_node:
                 by_node[task.node_id].append(task)
         nodes = self._cluster.snapshot.nodes
-        return tuple(planning.plan(nodes[id], by_node[id], self._policy.image, prefer) for id in ids if id in nodes)
+        return tuple(planning.plan(nodes[id], by_node[id], self.policy.image, prefer) for id in ids if id in nodes)
 
     def _record_start(self, node_ids: Iterable[str]) -> None:
         """Records in the log of changes that dnet-tui is starting its relay service (its substitute for SSH) on these
@@ -334,7 +345,7 @@ class RelayProvider(LinkProvider):
         return problem
 
     def _start_sweep(self) -> None:
-        if self._policy.sweep and not self._leaving and (self._sweeping is None or self._sweeping.done()):
+        if self.policy.sweep and not self._leaving and (self._sweeping is None or self._sweeping.done()):
             self._next_sweep = asyncio.get_running_loop().time() + _SWEEP_INTERVAL
             self._sweeping = asyncio.create_task(self._sweep(), name="relay sweep")
 
@@ -353,4 +364,4 @@ class RelayProvider(LinkProvider):
     def _record(
         self, action: Literal["start", "connection", "end", "sweep"], names: Iterable[str], problem: str = ""
     ) -> None:
-        self._policy.record(RelayRecord(action, tuple(sorted(names)), problem))
+        self.policy.record(RelayRecord(action, tuple(sorted(names)), problem))

@@ -92,7 +92,7 @@ class LocalNodeLink(SocketLink):
     async def open(self) -> None:
         path = self._reachable_path()
         try:
-            await self._gate.before_open(os.path.abspath(self.spec.path))
+            await self._gate.before_open(self.spec.path)
             self._gate.may_start = False
             async with asyncio.timeout(_CONNECT_TIMEOUT):
                 with contextlib.closing(await _connect(path)) as stream:

@@ -476,10 +476,20 @@ def test_the_sample_shows_every_setting(tmp_path: Path) -> None:
     assert (problems, keymap_of(config)[1]) == ([], [])
     # AND those above the tables are the defaults, and none is missing
     table = tomllib.loads(settings_of_sample())
-    names = {field.name for field in fields(Settings)} - {"readonly_reason", "context_urls"}
+    names = {field.name for field in fields(Settings)} - {"readonly_reason", "context_urls", "swarm"}
     assert table.keys() == names
     assert (
-        replace(config, contexts={}, keys={}, nodes={}, aliases={}, columns={}, commands={}, alarms=Settings().alarms)
+        replace(
+            config,
+            contexts={},
+            swarms={},
+            keys={},
+            nodes={},
+            aliases={},
+            columns={},
+            commands={},
+            alarms=Settings().alarms,
+        )
         == Settings()
     )
     assert {name for node in table["nodes"].values() for name in node} == {one.name for one in fields(NodeMapping)}

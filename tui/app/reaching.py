@@ -234,7 +234,7 @@ class NodeReach:
         except BackendError as error:
             plans, refusal = (), f"{error} {error.hint}".strip()
         self._workspace.hint("")
-        name = session.context if session.mark == "production" else link.confirmation
+        name = session.context if session.mark == "production" and not session.marked_by else link.confirmation
         return Choices(
             obstacles=obstacles,
             plans=plans,

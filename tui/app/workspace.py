@@ -83,7 +83,7 @@ class Workspace:
     def __init__(self, app: DnetApp, session: Session, start: Location) -> None:
         self.app, self.screen, self.settings = app, app.main, app.session_factory
         self.keymap, self.input_guard = app.main.keymap, app.main.input_guard
-        self.session, self.cluster, self.readonly = session, session.cluster, session.readonly
+        self.session, self.cluster = session, session.cluster
         self.is_replay = session.replay is not None
         self.ctx = RenderContext(self.cluster.snapshot, session.clock(), replay=self.is_replay)
         self.first_snapshot: Snapshot | None = None
@@ -133,6 +133,13 @@ class Workspace:
         self._opening_replay: asyncio.Task[None] | None = None
         self._failover = ""
         self._on_shown = session.on_shown
+        self._guard_messages: Sequence[str] = ()
+        if session.update_guards is not None:  # not in ``start``: the first cluster connects before that
+            self.cluster.subscribe(self._on_possible_guard_change)
+
+    @property
+    def readonly(self) -> bool | str:
+        return self.session.refusal
 
     # Parts that are created on first use
 
@@ -216,6 +223,7 @@ class Workspace:
         if self.session.question_queue is not None:
             self.session.question_queue.on_change = self.prompts.on_questions_changed
         self.cluster.subscribe(self._report_failover)
+        self._show_guards()
         await self.cluster.start()
         self.bridge.start()
         self._start_timer = self.app.set_timer(STARTUP_DELAY, self._after_start)
@@ -224,6 +232,26 @@ class Workspace:
         if self.replay is not None:
             self.seen_events = self.cluster.events.total
             self.replay.report_miss()
+
+    def _on_possible_guard_change(self, _: Changes) -> None:
+        # This connection may have shown that another open cluster is the swarm of a guarded context.
+        for workspace in self.app.clusters.all:
+            workspace.update_guards()
+
+    def update_guards(self) -> None:
+        """Applies the safeguards of the swarm that the connection has reached."""
+        if (before := self.session).update_guards is not None:
+            self.session, messages = before.update_guards(before)
+            if self.session is not before:
+                self._guard_messages = messages
+                if self._started:
+                    self.app.call_later(self._show_guards)
+                    self.app.call_later(self.redraw)
+
+    def _show_guards(self) -> None:
+        messages, self._guard_messages = self._guard_messages, ()
+        if messages:
+            self.show_toast(" ".join(messages), "warn")
 
     def _report_failover(self, _: Changes) -> None:
         """Warns the user when the connection has failed over to another manager.

@@ -43,6 +43,7 @@ class Banner(Struct, frozen=True):
     readonly: bool | str
     demo: bool = False
     replay: None = None
+    marked_by: str = ""
 
 
 class ClusterTab(Struct, frozen=True):
@@ -84,6 +85,9 @@ def header(
         return _replay_header(ctx, session, counts, wide)
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
     badges = [BarItem(chip) for chip in chips(session, short=not wide)]
+    if session.marked_by:
+        source = cut_text(session.marked_by, _MAX_NAME if wide else 12, "m")
+        badges.insert(1, BarItem(line((f"(from {source})", "text"), " "), drop_order=_PROBLEM - 1))
     if clusters:
         items, current = _cluster_tabs(clusters, width), [tab.current for tab in clusters].index(True)
         switch = BarItem(

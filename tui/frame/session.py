@@ -43,6 +43,12 @@ class Session:
     endpoint: str = ""
     """Engine address for display."""
     mark: Mark = ""
+    marked_by: str = ""
+    """The other context of the same swarm that set ``mark``; empty if the mark is the connection's own."""
+    awaits_guards: bool = False
+    """True while safeguards may be missing, because the engine has not yet said which swarm it belongs to."""
+    update_guards: Callable[[Session], tuple[Session, Sequence[str]]] | None = None
+    """Returns the session with the safeguards of the swarm that it has reached, and any new messages about them."""
     demo: bool = False
     reason: str = ""
     """Message explaining why the demo was started; empty if the user requested it."""
@@ -77,6 +83,11 @@ class Session:
     def id(self) -> str:
         """The name that identifies the cluster in saved files: its docker context or engine address."""
         return self.name or self.context
+
+    @property
+    def refusal(self) -> bool | str:
+        """Like ``readonly``, but also truthy until the safeguards are known."""
+        return self.readonly or (self.awaits_guards and "Changes are refused until the engine has named its swarm.")
 
     def named_apart_from(self, others: Sequence[Session]) -> Session:
         """Makes this session's display name unique among the sessions in ``others``.

@@ -22,10 +22,10 @@ from backends.access.relay_service import ViaSwarm
 from backends.api import Interest
 from backends.change.run import shutdown
 from backends.cluster import EngineCluster
-from backends.contexts import engine_label, resolve
+from backends.contexts import EndpointSpec, engine_label, resolve
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError, ReadOnly
-from backends.model import Kind
+from backends.errors import BackendError, ReadOnly, TimedOut
+from backends.model import EngineInfo, Kind
 from backends.swarm import open_swarm
 from tui.config import Settings, load_user_config
 from tui.config_guards import ContextSettings
@@ -33,7 +33,7 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.failure import report_failure
 from tui.headless.relay_service import script_policy
-from tui.headless.settle import ConnectedCluster
+from tui.headless.settle import ConnectedCluster, starts_links
 from tui.options import STACK_COMMANDS, StartOptions, UsageError
 from tui.text.clean import clean
 
@@ -186,19 +186,15 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
             spec = resolve(options.host or None, options.context or None, os.environ, Path(folders.home()))
             marks = config.marks(spec)
             context = engine_label(spec.context, spec.url)
-        readonly = config.effective_readonly(options.readonly or marks.readonly)
-        if readonly and args.command in _CHANGING and not args.plan:
-            raise ReadOnly(readonly)
-        if readonly and args.allow_helper:
-            raise UsageError("a read-only session cannot start a helper container; omit --allow-helper")
+        readonly = _checked_readonly(options, config, marks, args)
         if not demo and _makes_changes(args) and own_container.config_missing():
             await _confirm_without_config(args)
         if demo:
             cluster: EngineCluster = _demo(options.scene, interest, logins=args.command == "timeline")
+            stack.push_async_callback(cluster.aclose)
         else:
-            relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
             keeps_running = args.follow or args.command == "record"
-            cluster = open_swarm(
+            cluster = swarm = open_swarm(
                 spec,
                 engine_for=SdkEngine,
                 mappings=lambda: config.nodes,
@@ -206,11 +202,15 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
                 interest=interest,
                 connect_nodes=config.ssh,
                 failover=keeps_running and spec.scheme != "unix",  # other commands act on the engine that was named
-                relay=relay,
-                on_demand=relay.mode is ViaSwarm.ALWAYS and _names_its_targets(args),
             )
+            stack.push_async_callback(cluster.aclose)
+            config = await _with_swarm_guards(options, config, spec, args, cluster)
+            marks = config.marks(spec)
+            readonly = _checked_readonly(options, config, marks, args)
+            relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
+            swarm.relay_service.set_policy(relay)
+            swarm.on_demand = relay.mode is ViaSwarm.ALWAYS and _names_its_targets(args)
         cluster.watch(interest)
-        stack.push_async_callback(cluster.aclose)
         await cluster.start()
         if args.allow_helper or (options.via_swarm and not readonly):
             cluster.inside.helpers = True
@@ -220,6 +220,56 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         if args.command not in ("recover", "exec", "run", "check", "record"):
             stack.callback(_mention_unfinished, connection, args)
         yield connection
+
+
+def _checked_readonly(options: StartOptions, config: Settings, marks: ContextSettings, args: Arguments) -> bool | str:
+    """Returns whether the session is read-only. Raises ``ReadOnly`` or ``UsageError`` if that forbids the command."""
+    readonly = config.effective_readonly(options.readonly or marks.readonly)
+    if readonly and args.command in _CHANGING and not args.plan:
+        raise ReadOnly(readonly)
+    if readonly and args.allow_helper:
+        raise UsageError("a read-only session cannot start a helper container; omit --allow-helper")
+    return readonly
+
+
+async def _with_swarm_guards(
+    options: StartOptions, config: Settings, spec: EndpointSpec, args: Arguments, cluster: EngineCluster
+) -> Settings:
+    """Returns the settings with the safeguards of the cluster's swarm, and warns of those that the command bypasses.
+
+    Call it before the cluster starts. Raises ``BackendError`` if the swarm's ID is needed but the engine is down.
+    """
+    if not config.swarms and not config.guarded_urls:
+        return config
+    from tui.start.known_swarms import KnownSwarms
+    from tui.start.swarm_guards import GuardTracker
+
+    tracker = GuardTracker(config, spec, KnownSwarms())
+    may_change = _makes_changes(args) or options.via_swarm or args.allow_helper
+
+    def identify(engine: EngineInfo | None) -> Settings:
+        found = tracker.update(engine)
+        if found and (may_change or args.plan or args.command == "plan" or starts_links(cluster)):
+            for problem in found.problems:
+                if problem != found.config.readonly_reason or not may_change:  # otherwise the refusal says it
+                    plain.print_message(problem)
+            for number, line in enumerate(found.script_warning()):
+                (plain.note if number else plain.print_message)(line)
+        return found.config if found else config
+
+    def on_change(_: object) -> None:
+        identify(cluster.snapshot.engine)
+
+    cluster.subscribe(on_change)
+    if not config.swarms or args.command == "record":
+        return config
+    try:
+        async with asyncio.timeout(args.timeout):
+            await cluster.engine.connect()
+            return identify(await cluster.engine.info())
+    except TimeoutError:
+        hint = "Use --timeout SECONDS to wait longer."
+        raise TimedOut(f"The engine did not respond within {args.timeout:g} s.", hint=hint) from None
 
 
 def _names_its_targets(args: Arguments) -> bool:

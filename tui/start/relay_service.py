@@ -56,7 +56,8 @@ def relay_policy(
         )
     elif "never" in (config.via_swarm, marks.via_swarm):
         source = "the configuration or DNET_TUI_VIA_SWARM" if config.via_swarm == "never" else "the configuration"
-        where = "" if config.via_swarm == "never" else " for this context"
+        scope = "swarm" if config.swarm.via_swarm == "never" else "context"
+        where = "" if config.via_swarm == "never" else f" for this {scope}"
         refusal = f'The relay service is off because {source} sets via_swarm = "never"{where}.'
     elif not config.ssh:
         refusal = "The relay service is off because ssh = false or DNET_TUI_SSH forbids connections to other nodes."
@@ -83,10 +84,9 @@ def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
     production if any docker context with its address is marked as production.
     """
     marks = config.marks(spec)
-    if marks.mark == "production":
-        return marks.label or spec.context, spec.context
+    own = (marks.label or spec.context, spec.context) if marks.mark == "production" and not marks.marked_by else ()
     alias = marks.production_alias
-    return (config.contexts[alias].label or alias, alias) if alias else ()
+    return (*own, config.contexts[alias].label or alias, alias) if alias else own
 
 
 def journal_problem(path: Path | None) -> str:

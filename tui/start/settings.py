@@ -28,7 +28,6 @@ def banner_of(spec: EndpointSpec, config: Settings, options: StartOptions) -> Ba
 
     This is its name and URL, whether it is configured as production or staging, and whether the session is read-only.
     """
-    marks = config.marks(spec)
-    return Banner(
-        marks.label or spec.context, spec.url, marks.mark, config.effective_readonly(options.readonly or marks.readonly)
-    )
+    marks = config.inheriting(spec, config.stricter_contexts(spec)).marks(spec)
+    readonly = config.effective_readonly(options.readonly or marks.readonly)
+    return Banner(marks.label or spec.context, spec.url, marks.mark, readonly, marked_by=marks.marked_by)

@@ -129,14 +129,17 @@ class ChangeFlow:
 
     def __init__(self, ui: FlowUi, underway: ActiveChanges) -> None:
         self._ui, self._underway = ui, underway
-        session = ui.session
-        journal = Journal(session.journal, self._without_journal)
-        self.changer = Changer(session.cluster, journal, session.id, session.readonly, session.clock)
+        self._journal = Journal(ui.session.journal, self._without_journal)
         self._planning: list[_Change] = []
         self._unjournaled_task: asyncio.Task[object] | None = None
         """The asyncio task whose docker command the user agreed to send even though it cannot be written to the journal
         (the log of changes). Stored so that the user is asked only once per task.
         """
+
+    @property
+    def changer(self) -> Changer:
+        session = self._ui.session
+        return Changer(session.cluster, self._journal, session.id, session.refusal, session.clock)
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         """Previews, confirms and runs docker commands, such as ``docker service scale web=3``.
@@ -202,7 +205,12 @@ class ChangeFlow:
             batch = await self._plan(change)
         finally:
             self._planning.remove(change)
-        if batch is not None and await self._confirm(batch, change):
+        mark = self._ui.session.mark
+        if batch is None or not await self._confirm(batch, change):
+            return
+        if self._ui.session.refusal or self._ui.session.mark != mark:
+            self._refused("The cluster's safeguards have just changed, so nothing was sent. Try again.", change)
+        else:
             await self._send(batch, change)
 
     # Planning
