@@ -7,14 +7,14 @@ Forms, typed or pasted commands, and scripts all produce a ``Request``.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any, ClassVar, Self
 
 from backends import quoting
 from backends.change.cli.flags import FlagTable, OptionSet
-from backends.change.cli.secrets import without_secret
-from backends.redaction import redacted_arguments
+from backends.change.cli.secrets import secrets_in_flags, without_secret
+from backends.redaction import NO_SECRETS, SecretValues, redacted_arguments
 
 SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
     {
@@ -56,6 +56,8 @@ class Request:
 
     If empty, the command runs on the node that has the target objects, or else on the connected node.
     """
+    known_secrets: SecretValues = field(default=NO_SECRETS, compare=False, repr=False)
+    """The secrets of the objects that the command changes, which are hidden wherever the command repeats them."""
 
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
@@ -166,10 +168,24 @@ def render(request: Request) -> str:
     return quoting.join(rendered_words(request))
 
 
+def knowing(request: Request, secrets: SecretValues) -> Request:
+    """Returns the same command, in whose redacted form ``secrets`` are hidden too."""
+    return replace(request, known_secrets=request.known_secrets | secrets) if secrets else request
+
+
+def secrets_in(request: Request) -> SecretValues:
+    """Returns the secrets in a command's flags and arguments, and those of the objects that it changes."""
+    values = ((value, request.flags[name]) for name, texts in request.options.items for value in texts)
+    entrypoint, command = request.options.text("entrypoint"), request.arguments[1:]
+    shown = redacted_arguments(command, (*request.arguments[:1], *entrypoint.split()))
+    return secrets_in_flags(values, entrypoint, (command, shown)) | request.known_secrets
+
+
 def redacted_line(request: Request) -> str:
     """Returns ``request`` as a docker command line, with ``***`` in place of secret values such as passwords."""
     if isinstance(request, RequestSequence):
-        return " && ".join(map(redacted_line, (*request.parts, *request.last)))
+        parts = (*request.parts, *request.last)
+        return " && ".join(redacted_line(knowing(part, request.known_secrets)) for part in parts)
     return quoting.join(rendered_words(request, secrets=False))
 
 
@@ -180,21 +196,22 @@ def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]
     """
     host_option = ("-H", f"{SSH_PREFIX}{request.node}") if request.node else ()
     words = [*(("docker", *host_option) if request.is_docker else ()), *request.short_name().split()]
-    entrypoint = request.options.text("entrypoint")
+    entrypoint, known = request.options.text("entrypoint"), NO_SECRETS if secrets else secrets_in(request)
     for name, values in request.options.items:
         flag = request.flags[name]
         for value in values:
             if flag.is_bool:
                 words.append(f"--{name}" if value == "true" else f"--{name}={value}")
             else:
-                words += [f"--{name}", value if secrets else without_secret(value, flag, entrypoint)]
+                words += [f"--{name}", value if secrets else without_secret(value, flag, entrypoint, known)]
     arguments = request.arguments
     flag_like = arguments[:1] if not request.interspersed else arguments
     if any(len(argument) > 1 and argument.startswith("-") for argument in flag_like):
         words.append("--")
     if not secrets:  # what is secret depends on the program, so pass the image and the entrypoint as context
+        rest = known.words(arguments[1:]) if isinstance(request, FromImage) else arguments[1:]
         arguments = (
             *redacted_arguments(arguments[:1]),
-            *redacted_arguments(arguments[1:], (*arguments[:1], *entrypoint.split())),
+            *redacted_arguments(rest, (*arguments[:1], *entrypoint.split())),
         )
     return (*words, *arguments)

@@ -7,12 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from backends.change.cli.flag_error import FilePosition
-
-#: The fields of a service spec that may hold a secret variable.
-_FREE_TEXT = frozenset({"Env", "Command", "Args", "Test", "Labels", "Options"})
+from backends.redaction import NO_SECRETS, SecretValues
 
 DependsOn = Mapping[str, Mapping[str, str]]
 """Maps each service to ``{dependency: condition}``, from Compose's ``depends_on``.
@@ -93,23 +90,5 @@ class StackChange:
     variables: tuple[Variable, ...] = ()
     locate: Callable[..., FilePosition | None] = field(default=lambda *_: None, compare=False, repr=False)
     """Returns the file and line where a service's key is set in the Compose files: ``locate("shop_web", "image")``."""
-    mask: Callable[[str], str] = field(default=str, compare=False, repr=False)
-    """Replaces the values of the project's secret variables in a text with ``***``."""
-
-    def masked(self, value: Any, path: tuple[str, ...] = ()) -> Any:
-        """Returns a copy of ``value`` in which secrets from Compose variables, such as passwords, are replaced by
-        ``***``.
-
-        ``value`` is a part of a service spec, and ``path`` is its position in the spec.
-
-        Only free-text fields, such as ``Env``, ``Args`` and ``Labels``, are masked. Otherwise, a password such as
-        ``postgres`` would also hide the image name ``postgres``.
-        """
-        if isinstance(value, dict):
-            return {key: self.masked(member, (*path, key)) for key, member in value.items()}
-        if isinstance(value, list):
-            return [self.masked(member, path) for member in value]
-        if not isinstance(value, str) or _FREE_TEXT.isdisjoint(path) or path[-1].startswith("com.docker.stack."):
-            return value
-        name, equals, text = value.partition("=") if "Env" in path else ("", "", value)
-        return f"{name}{equals}{self.mask(text)}"
+    secrets: SecretValues = NO_SECRETS
+    """The values of the project's secret variables."""

@@ -185,6 +185,8 @@ class Service(Value, frozen=True, kw_only=True):
     rollback_config: RolloutConfig | None = None
     healthcheck: Healthcheck | None = None
     log_driver: str = ""
+    driver_options: tuple[str, ...] = ()
+    """``NAME=value`` for each option of the log and volume drivers, whose secrets may recur in other fields."""
     update: UpdateStatus | None = None
     previous_image: str = ""
     """Image of the previous spec; empty if there is none."""

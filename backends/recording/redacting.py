@@ -18,21 +18,26 @@ from backends.model import Service
 from backends.recording.values import MAX_FLOAT, MAX_INT
 from backends.redaction import (
     HIDDEN,
+    NO_SECRETS,
+    SecretValues,
     is_secret_name,
+    masked,
     redacted_arguments,
     redacted_text,
     redacted_value,
-    secrets_in,
+    secrets_of,
 )
+from backends.state.alarms import Alarm
+from backends.state.secrets import service_id_of
 
 T = TypeVar("T")
 
 #: Cache size per function. Most strings recur, and redacting one takes far longer than looking it up.
 _CACHED = 50_000
+#: Number of removed services whose secrets are remembered, since their containers and events outlast them.
+_MAX_REMOVED = 1000
 #: Strings are truncated to this many characters.
 _MAX_TEXT = 65_536
-#: Shorter secrets, such as ``true``, would also match ordinary words of a log.
-_MIN_SECRET = 6
 _END_OF_KEY = re.compile(r"-----END [A-Z ]{0,20}PRIVATE KEY")
 _BASE64_LINE = re.compile(r"(?<![A-Za-z0-9+/=])[A-Za-z0-9+/=]++$", re.MULTILINE)
 
@@ -49,9 +54,34 @@ class Redactor:
         self._is_secret_name = lru_cache(_CACHED)(is_secret_name)
         self._arguments = lru_cache(_CACHED)(_arguments)
         self._secret_fields: Callable[[type], tuple[str, ...]] = cache(_secret_fields)
+        self._services: Mapping[str, Service] = {}
+        self._known: dict[str, tuple[int, SecretValues, SecretValues]] = {}
+        """By service ID: its version, the secrets of that version, and those together with the previous ones."""
 
     def __call__(self, value: T) -> T:
-        return cast("T", self._walk(value))
+        return cast("T", self._walk(masked(value, self.secrets(value))))
+
+    def note(self, services: Mapping[str, Service]) -> None:
+        """Learns the secrets of the current services, to hide them in their tasks, containers and events too."""
+        if services is self._services:
+            return
+        self._services = services
+        for id, service in services.items():
+            version, old, both = self._known.get(id, (None, NO_SECRETS, NO_SECRETS))
+            if version != service.version:
+                new = secrets_of(service)
+                self._known[id] = service.version, new, both if new == old else new | old
+        if len(self._known) > len(services) + _MAX_REMOVED:
+            for id in [id for id in self._known if id not in services][: -_MAX_REMOVED // 2]:
+                del self._known[id]
+
+    def secrets(self, value: object) -> SecretValues:
+        """Returns the secrets of an object's service, or else its own."""
+        if known := self._known.get(value.key.id if isinstance(value, Alarm) else service_id_of(value)):
+            return known[2]
+        # The cached patterns tell quickly that most objects have no secret.
+        has_secret = isinstance(value, msgspec.Struct) and self._walk(value) != value
+        return secrets_of(value) if has_secret else NO_SECRETS
 
     def _walk(self, value: Any) -> Any:
         kind = type(value)
@@ -95,21 +125,20 @@ class Redactor:
         return self._text(name), value if is_public else _storable(redacted_value(name, value))
 
 
-def redacted_lines(lines: Sequence[str], environment: Sequence[str] = ()) -> list[str]:
+def redacted_lines(
+    lines: Sequence[str], environment: Sequence[str] = (), known: SecretValues = NO_SECRETS
+) -> list[str]:
     """Redacts secrets in a container's log lines.
 
     The lines are processed together, because a private key spans several lines.
 
     ``environment`` holds the container's environment variables and command line. Each secret value in it is hidden
-    wherever it appears in the log, even without the variable's name.
+    wherever it appears in the log, even without the variable's name. So are the ``known`` secrets.
     """
     text = "\n".join(lines)
     if (end := _END_OF_KEY.search(text)) and "-----BEGIN" not in text[: end.start()]:  # the lines start within a key
         text = _BASE64_LINE.sub(HIDDEN, text[: end.start()]) + text[end.start() :]
-    secrets = {line.strip() for secret in secrets_in(environment) for line in secret.splitlines()}
-    for secret in sorted(secrets, key=len, reverse=True):
-        if len(secret) >= _MIN_SECRET and not secret.startswith("-----"):
-            text = text.replace(secret, HIDDEN)
+    text = (secrets_of({"Args": environment}) | known).text(text)
     return [_storable(line) for line in redacted_text(text).split("\n")] if lines else []
 
 

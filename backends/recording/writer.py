@@ -152,6 +152,7 @@ class RecordingWriter:
 
         The recording is continuous from one call to the next. To leave a gap, call ``interrupt`` in between.
         """
+        self._redacted.note(snapshot.services)
         try:
             with self._recovering():
                 self._write_state(at, snapshot, alarms)
@@ -309,7 +310,8 @@ class RecordingWriter:
         ``environment`` holds the task's environment variables and command line. Any secret that appears in
         ``environment`` is redacted from the log lines.
         """
-        value = encode(redacted_lines(lines, environment))
+        known = self._redacted.secrets(self._objects.get("tasks", {}).get(task_id))
+        value = encode(redacted_lines(lines, environment, known))
         if self._in_span and len(value) <= MAX_VALUE:
             self._add(values.LOG + task_id, b"", value)
 

@@ -17,7 +17,7 @@ _PER_NODE = (Kind.NETWORK, Kind.CONTAINER)
 _IGNORED = frozenset(
     {"id", "node_id", "version", "created", "updated", "since", "status", "has_counts", "previous_image"}
     | {"config_ids", "secret_ids", "virtual_ips", "peers", "endpoints", "inspected", "image_id"}
-    | {"update.started", "update.completed"}
+    | {"update.started", "update.completed", "driver_options"}
 )
 _ARGUMENTS = frozenset({"command", "args", "healthcheck.test"})
 _SIZES = frozenset({"memory", "size", "resources.limit_memory", "resources.reserve_memory"})
@@ -107,6 +107,8 @@ def _differences(before: Snapshot, after: Snapshot, kind: Kind, unread: set[str]
     olds, news = getattr(before, f"{kind.value}s"), getattr(after, f"{kind.value}s")
     networks = {id: network.name for state in (before, after) for id, network in state.networks.items()}
     redacted = Redactor()
+    redacted.note(before.services)
+    redacted.note(after.services)
     for id in olds.keys() | news.keys():
         old, new = olds.get(id), news.get(id)
         subject, state = (old, before) if new is None else (new, after)

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from backends.model import Container, ContainerDetail, Event, Key, Kind, Task
 from backends.model.container import TASK_LABEL
 from backends.model.service import RestartPolicy
-from backends.redaction import redacted_text
+from backends.redaction import redacted_text, secrets_of
 from backends.state.describe import exit_code
 from backends.state.wording import exit_text, size
 from backends.timeline.incident import Observation
@@ -306,7 +306,8 @@ class _FailureCollector:
             failure = self._new_of_container(container.id, probes[0][0], node_id)
             failure.unhealthy, failure.exited = True, False
         at, probe = probes[-1]
-        failure.health_output = " ".join(redacted_text(probe.output).split())
+        secrets = secrets_of(detail, past.services.get(container.service_id))
+        failure.health_output = " ".join(redacted_text(secrets.text(probe.output)).split())
         text = f"{container.name}: health check exited with {probe.exit_code}: {failure.health_output or 'no output'}"
         failure.evidence.append(Observation(at=at, source="health log", node=past.node_name(node_id), text=text))
 

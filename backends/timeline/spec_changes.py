@@ -32,11 +32,13 @@ def _text(value: ChangedValue) -> str:
     return f"{value.label}{rest}"
 
 
-def describe_changes(before: Spec, after: Spec, networks: Mapping[str, str]) -> tuple[str, ...]:
+def describe_changes(before: Spec, after: Spec, networks: Mapping[str, str], *related: object) -> tuple[str, ...]:
     """Returns the differences between two service specs, such as ``replicas 2 → 3``. Secrets are redacted."""
     if before == after:
         return ()
-    differences = sorted(changes(normalized(before), normalized(after)), key=lambda change: change.path != IMAGE)
+    differences = sorted(
+        changes(normalized(before), normalized(after), *related), key=lambda change: change.path != IMAGE
+    )
     is_forced = any(change.path == ("TaskTemplate", "ForceUpdate") for change in differences)
     return (*map(_text, changed_values(differences, networks)), *(["forced restart"] if is_forced else []))
 
@@ -120,8 +122,11 @@ async def read_task_changes(
     def compare() -> dict[str, tuple[str, ...]]:
         specs = {id: {"TaskTemplate": as_object(task.get("Spec"))} for id, task in raw.items()}
         known = ((old, new) for old, new in pairs if old.id in specs and new.id in specs)
-        changed = {new.id: (specs[old.id], specs[new.id]) for old, new in known}
-        return {id: describe_changes(*pair, networks) for id, pair in changed.items() if not _only_placement(*pair)}
+        return {
+            new.id: describe_changes(specs[old.id], specs[new.id], networks, snapshot.services.get(new.service_id))
+            for old, new in known
+            if not _only_placement(specs[old.id], specs[new.id])
+        }
 
     return await asyncio.to_thread(compare)
 

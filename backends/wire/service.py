@@ -105,6 +105,11 @@ def _mount(mount: api.MountWire) -> MountSpec:
     )
 
 
+def _driver_options(task: api.TaskTemplate, container: api.ContainerSpec) -> tuple[str, ...]:
+    drivers = [task.LogDriver, *(m.VolumeOptions.DriverConfig for m in container.Mounts or () if m.VolumeOptions)]
+    return tuple(f"{name}={value}" for driver in drivers if driver for name, value in (driver.Options or {}).items())
+
+
 def _health(check: api.HealthcheckWire | None) -> Healthcheck | None:
     if check is None:
         return None
@@ -185,6 +190,7 @@ def _service(s: api.ServiceWire) -> Service:
         rollback_config=_rollout(spec.RollbackConfig),
         healthcheck=_health(container.Healthcheck),
         log_driver=task.LogDriver.Name if task.LogDriver else "",
+        driver_options=_driver_options(task, container),
         update=_update(s.UpdateStatus),
         previous_image=image_of(s.PreviousSpec.TaskTemplate) if s.PreviousSpec else "",
         iteration=s.JobStatus.JobIteration.Index if s.JobStatus and s.JobStatus.JobIteration else 0,

@@ -171,7 +171,7 @@ class TaskTemplate(Wire):
     RestartPolicy: RestartPolicyWire | None = None
     Placement: PlacementWire | None = None
     Networks: list[NetworkTargetWire] | None = None
-    LogDriver: NameOnly | None = None
+    LogDriver: VolumeDriverWire | None = None
 
 
 class ReplicatedWire(Wire):

@@ -10,6 +10,7 @@ from msgspec import field
 from backends.model import Resources, Task, TaskAttachment
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
+from backends.redaction import redacted
 from backends.wire import rfc3339
 from backends.wire.common import NameOnly, Version
 from backends.wire.lenient import ListDecoder, StrList, StrMap, Wire
@@ -38,6 +39,7 @@ class _RelayLabelWire(Wire):
 class _ContainerImageWire(Wire):
     Image: str = ""
     Labels: _RelayLabelWire | None = None
+    Env: StrList = None
 
 
 class _AttachmentSpecWire(Wire):
@@ -91,6 +93,7 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
     such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
     """
     share = cache(str)  # interns strings to save memory: 10,000 tasks repeat a few hundred images and nodes
+    safe_error = cache(_safe_error)
     result = []
     shared: dict[Resources, Resources] = {_NONE: _NONE}
     for t in _TASKS.decode(data):
@@ -121,7 +124,7 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
                 state=share(status.State),
                 desired_state=share(t.DesiredState),
                 message=share(status.Message),
-                error=share(status.Err),
+                error=status.Err and safe_error(status.Err, *_quoted_variables(status.Err, spec)),
                 container_id=container_id,
                 # A running task also reports ExitCode 0, so use it only once the task has ended.
                 exit_code=container.ExitCode if container and container.ContainerID and status.State in ENDED else None,
@@ -136,6 +139,17 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
             )
         )
     return result
+
+
+def _quoted_variables(error: str, spec: _TaskSpecWire | None) -> list[str]:
+    """Returns the task's environment variables whose value occurs in its error message."""
+    env = spec.ContainerSpec.Env if spec is not None and spec.ContainerSpec is not None else None
+    return [variable for variable in env or () if variable.partition("=")[2] in error]
+
+
+def _safe_error(error: str, *env: str) -> str:
+    """Redacts a task's error, which may quote its command or the options of a mount."""
+    return str(redacted({"Err": error, "Env": env})["Err"])
 
 
 def _resources(spec: _TaskSpecWire | None, shared: dict[Resources, Resources]) -> Resources | None:

@@ -20,7 +20,7 @@ from backends.change.request import Request, redacted_line
 from backends.change.steps import ApiCall
 from backends.change.verbs import verb_of
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.redaction import redacted_argument, redacted_arguments, redacted_body, redacted_text
+from backends.redaction import redacted, redacted_argument, redacted_arguments, redacted_text
 from backends.trace.report import HopResult, TraceHop
 from tui.actions.line.history import is_safe_to_store
 from tui.logfile import LogFile
@@ -230,7 +230,7 @@ def test_quotes_within_the_quotes_of_a_shell_do_not_shield_a_secret(value: str) 
     [({"Path": "redis-cli"}, "Args"), ({"Command": ["redis-cli"]}, "Args"), ({"Entrypoint": ["redis-cli"]}, "Cmd")],
 )
 def test_arguments_are_redacted_with_their_program(program: dict[str, object], field: str) -> None:
-    assert redacted_body({**program, field: ["-a", "hunter2", "ping"]}) == {**program, field: ["-a", "***", "ping"]}
+    assert redacted({**program, field: ["-a", "hunter2", "ping"]}) == {**program, field: ["-a", "***", "ping"]}
 
 
 def test_an_argument_is_hidden_as_a_whole() -> None:

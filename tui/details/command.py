@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends import quoting
-from backends.redaction import redacted_arguments, redacted_text
 from tui.text.clean import clean
 from tui.text.fit import width as text_width
 from tui.text.fit import wrap
@@ -61,12 +60,12 @@ def _pieces(command: str) -> list[str]:
 
 
 def check_line(test: Sequence[str]) -> str:
-    """Formats a Docker health check's ``Test`` list as a command line, with secrets redacted.
+    """Formats a Docker health check's ``Test`` list as a command line.
 
     The arguments of a ``CMD`` test are shell-quoted. A ``CMD-SHELL`` test is already a shell command and needs no
     quoting.
     """
     kind, *words = test or ("",)
     if kind == "CMD":
-        return quoting.join(redacted_arguments(words))
-    return redacted_text(" ".join(words if kind == "CMD-SHELL" else test))
+        return quoting.join(words)
+    return " ".join(words if kind == "CMD-SHELL" else test)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from backends.model import Attachment, Container, ContainerDetail, Snapshot
 from backends.quoting import command_line, join
-from backends.redaction import redacted_arguments, redacted_text, redacted_value
+from backends.redaction import redacted
 from backends.state.grouping import Memo
 from backends.state.health import container_health
 from backends.state.relations import relations
+from backends.state.secrets import service_secrets
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
 from tui.details.command import check_line
 from tui.details.errors import error_text
@@ -99,6 +100,7 @@ def container_detail(
 
     ``extra`` is the container's ``docker inspect`` data, if available.
     """
+    container, extra = redacted((container, extra), service_secrets(container, ctx.snapshot))
     sheet = Sheet(ctx, cells, full=full)
     _summary(sheet, container, extra)
     _error(sheet, container, extra)
@@ -113,7 +115,7 @@ def container_detail(
         _probes(sheet, extra)
     else:
         sheet.head("Configuration")
-        sheet.fact("command", redacted_text(container.command))
+        sheet.fact("command", container.command)
     if full:
         sheet.section("Labels", *pairs(container.labels), hang=2)
     elif container.labels and not container.service_id:
@@ -231,7 +233,7 @@ def _ports(sheet: Sheet, container: Container) -> None:
 
 def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -> None:
     sheet.head("Configuration")
-    command = join(redacted_arguments((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
+    command = join((*extra.entrypoint, *extra.command)) or container.command
     sheet.fact("command", command)
     sheet.fact("user", spaced(extra.user or "image's USER, else root", labelled("in", extra.workdir)))
     sheet.fact("hostname", extra.hostname if not container.id.startswith(extra.hostname or "?") else "")
@@ -252,7 +254,7 @@ def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -
         limit = f", at most {extra.restart_max} times" if extra.restart_max else ""
         sheet.fact("restart", (extra.restart_policy or "no") + limit)
     sheet.fact("health", check_line(extra.health_test) if extra.health_test else "no health check")
-    options = ", ".join(f"{key} {redacted_value(key, value)}" for key, value in sorted(extra.log_options.items()))
+    options = ", ".join(f"{key} {value}" for key, value in sorted(extra.log_options.items()))
     sheet.fact("logs", spaced(extra.log_driver, (options, "muted")))
     if sheet.full:
         sheet.fact("runtime", extra.runtime)
@@ -289,7 +291,7 @@ def _compact(container: Container, ctx: RenderContext, cells: int, extra: Contai
     mounts = [f"{m.destination} ({m.name or m.type})" for m in container.mounts]
     rows.append(one_row("networks", spaced(*networks) or (container.network_mode or "none", "muted"), cells=cells))
     rows.append(one_row("ports", spaced(*sorted(ports)) or NONE, cells=cells))
-    rows.append(one_row("command", redacted_text(container.command) or ("unknown", "muted"), cells=cells))
+    rows.append(one_row("command", container.command or ("unknown", "muted"), cells=cells))
     rows.append(one_row("mounts", ", ".join(mounts) or NONE, cells=cells))
     rows.append(one_row("image", image_line(short_image(container.image)), cells=cells))
     return tuple(rows[:6])

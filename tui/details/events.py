@@ -9,6 +9,7 @@ from backends.api import EventLog
 from backends.model import Event, EventSource, Key, Kind, Snapshot
 from backends.model.relay import NAME_PREFIX
 from backends.state.describe import relay_text
+from backends.state.secrets import service_secrets
 from tui.render import RenderContext
 from tui.text.ago import clock, duration
 from tui.text.clean import clean
@@ -78,7 +79,7 @@ def event_text(event: Event, snapshot: Snapshot) -> str:
     """
     if event.action in ("create", "remove") and _is_relay_event(event):
         return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
-    return event.text
+    return event.text and service_secrets(event, snapshot).text(event.text)
 
 
 def short_event_text(event: Event, snapshot: Snapshot) -> str:

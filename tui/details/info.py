@@ -8,6 +8,7 @@ from itertools import zip_longest
 
 from backends.model import EngineInfo, Node
 from backends.quoting import command_line
+from backends.redaction import redacted
 from backends.state.drivers import readable
 from backends.state.health import quorum
 from backends.state.wording import listing
@@ -98,7 +99,7 @@ def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
     s.fact("containerd", e.containerd[:20])
     s.fact("init", e.init_binary)
     s.fact("live restore", _on(e.live_restore), ("" if e.live_restore else ", as required by a swarm", "muted"))
-    s.fact("labels", ", ".join(e.labels))
+    s.fact("labels", ", ".join(redacted(e).labels))
     s.head("Contents")
     counts_by_state = (
         (e.containers_running, "running"),

@@ -19,7 +19,7 @@ from backends.change.predict.quorum import ManagerCounts, QuorumChange
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.stack_change import FileNote, Variable
 from backends.change.steps import ApiCall
-from backends.redaction import redacted_body
+from backends.redaction import redacted
 from backends.state.wording import image_change, listing, plural, truncate_at_difference
 from tui.details.sheet import grid, hanging_rows
 from tui.text.fit import cut_line, line_width, wrap
@@ -293,6 +293,6 @@ def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
     for step in writes:
         out.append(cut_line(line((f"{step.method:<7}", "muted"), step.path), cells))
         if step.body is not None:
-            text = json.dumps(redacted_body(step.body), indent=2, ensure_ascii=False)
+            text = json.dumps(redacted(step.body), indent=2, ensure_ascii=False)
             out += [line(("       ", ""), (row, "")) for row in text.splitlines()]
     return out

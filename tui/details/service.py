@@ -7,8 +7,9 @@ from collections.abc import Iterable
 from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.quoting import command_line, join
-from backends.redaction import redacted_arguments
+from backends.redaction import redacted
 from backends.state.evaluation import listed_tasks, services_health
+from backends.state.grouping import Memo
 from backends.state.load import history_key, replicas
 from backends.state.placement import placement
 from backends.state.relations import relations
@@ -38,6 +39,7 @@ _UPDATE_STATES = {
 _SMALL = 12
 #: A replica is an outlier if its CPU exceeds the median by this factor and by this many percentage points.
 _OUTLIER_FACTOR, _OUTLIER_MARGIN = 3.0, 5.0
+_REDACTED: Memo[Service] = Memo()
 
 
 def health(service: Service, ctx: RenderContext) -> ServiceHealth:
@@ -247,9 +249,9 @@ def _errors(sheet: Sheet, service: Service) -> None:
 
 
 def _settings(sheet: Sheet, service: Service) -> None:
-    s = service
+    s = _REDACTED.get(sheet.ctx.snapshot, (service,), lambda: redacted(service))
     sheet.head("Configuration")
-    eligibility = placement(s, sheet.ctx.snapshot)
+    eligibility = placement(service, sheet.ctx.snapshot)
     constraints = [text for text in s.constraints if text != STOPPED_CONSTRAINT]
     where = ", ".join((*constraints, *(f"spread over {p}" for p in s.preferences))) or "any node"
     matches = f"matches {len(eligibility.fitting)} of {len(eligibility.nodes)}" if eligibility.nodes else ""
@@ -258,7 +260,7 @@ def _settings(sheet: Sheet, service: Service) -> None:
         sheet.fact("per node", f"at most {s.max_per_node}")
     sheet.fact("platforms", ", ".join(s.platforms) if sheet.full else "")
     sheet.fact("limits", spec_text.limits(s.resources))
-    sheet.fact("command", join(redacted_arguments((*s.command, *s.args))))
+    sheet.fact("command", join((*s.command, *s.args)))
     sheet.fact("user", spaced(s.user, labelled("in", s.workdir)))
     sheet.fact("hostname", s.hostname)
     sheet.fact("options", ", ".join(name for name, on in (("read-only rootfs", s.read_only), ("init", s.init)) if on))

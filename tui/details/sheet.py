@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeVar
 
 from backends.model import Key
-from backends.redaction import redacted_value
+from backends.redaction import redacted_map
 from backends.state.severity import rank
 from backends.state.wording import listing
 from tui.details.command import command_lines
@@ -130,11 +130,11 @@ class Sheet:
     def environment(self, env: Sequence[str]) -> None:
         """Adds a row with the names of the first few environment variables.
 
-        If ``self.full`` is set, lists every variable with its value instead. Secret values are redacted.
+        If ``self.full`` is set, lists every variable with its value instead.
         """
         pairs = [pair.partition("=") for pair in env]
         if self.full:
-            self.facts("env", (line((name + eq, "muted"), redacted_value(name, value)) for name, eq, value in pairs))
+            self.facts("env", (line((name + eq, "muted"), value) for name, eq, value in pairs))
         else:
             self.fact("env", listing([name for name, _, _ in pairs], max_items=6))
 
@@ -243,7 +243,7 @@ def commas(*parts: str) -> str:
 
 def pairs(values: Mapping[str, str]) -> list[Line]:
     """Formats Docker labels or driver options as ``key=value``, sorted, with secrets redacted."""
-    return [line((f"{key}=", "muted"), redacted_value(key, value)) for key, value in sorted(values.items())]
+    return [line((f"{key}=", "muted"), value) for key, value in sorted(redacted_map(values).items())]
 
 
 def tally(counts: Mapping[str, int]) -> Line:

@@ -16,9 +16,9 @@ from pathlib import Path
 import msgspec
 
 from backends import folders
-from backends.change.cli.secrets import without_secret
+from backends.change.cli.secrets import secrets_in_flags, without_secret
 from backends.model import Key
-from backends.redaction import HIDDEN
+from backends.redaction import HIDDEN, SecretValues
 from tui.forms.fields import all_fields
 from tui.forms.model import Form
 from tui.forms.spec import Values
@@ -57,19 +57,30 @@ class StoredDraft:
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
         """Returns the values to put into the fields of ``form`` in order to restore this saved input."""
         fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
+        secrets = form_secrets(form)
         for name, texts in self.changed.items():
             field = fields.get(name)
             if field is not None:
-                whole = {without_secret(text, field.flag): text for text in form.saved.get(name, ())}
+                whole = {without_secret(text, field.flag, known=secrets): text for text in form.saved.get(name, ())}
                 same = self.as_before.get(name, ())
                 values[name] = tuple(whole.get(text, text) if text in same else text for text in texts)
         return values
 
 
+def form_secrets(form: Form) -> SecretValues:
+    """Returns the secrets in all fields of a form, before and after the user's edits."""
+    values = (
+        (text, field.flag)
+        for name, field in all_fields(form.spec).items()
+        for text in dict.fromkeys((*form.saved.get(name, ()), *form.values.get(name, ())))
+    )
+    return secrets_in_flags(values, " ".join(form.values.get("entrypoint", ())))
+
+
 def draft_of(form: Form, when: float) -> StoredDraft:
     """Builds a draft from the values that the user changed in a form, with secrets replaced by ``***``."""
     fields, now, saved = all_fields(form.spec), form.values, cleaned(form.saved)
-    entrypoint = " ".join(now.get("entrypoint", ()))
+    entrypoint, secrets = " ".join(now.get("entrypoint", ())), form_secrets(form)
     changed: dict[str, tuple[str, ...]] = {}
     as_before: dict[str, tuple[str, ...]] = {}
     for name in (*saved, *now):
@@ -78,7 +89,7 @@ def draft_of(form: Form, when: float) -> StoredDraft:
             continue
         field = fields.get(name)
         flag = field.flag if field is not None else None
-        changed[name] = tuple(without_secret(text, flag, entrypoint) for text in texts)
+        changed[name] = tuple(without_secret(text, flag, entrypoint, secrets) for text in texts)
         pairs = zip(changed[name], texts, strict=True)
         # If two values look the same once masked, their secrets could not be restored, so both are left out.
         same = [

@@ -13,6 +13,7 @@ from backends.change.request import OWN_PROGRAM
 from backends.redaction import redacted_text
 from backends.state.wording import listing, plural
 from tui.details.command import command_lines
+from tui.forms.drafts import form_secrets
 from tui.forms.fields import Field, FieldGroup, InputType, all_fields, groups_of
 from tui.forms.lines import bad, wrapped
 from tui.forms.model import Form, Suggestions
@@ -384,7 +385,7 @@ def _count(form: Form, group: FieldGroup) -> Line:
 
 def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
     """Draws the docker command that is equivalent to the form's values, truncated to ``max_rows``."""
-    text = redacted_text(form.validation.line)
+    text = redacted_text(form_secrets(form).text(form.validation.line))
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
     rows = command_lines(text, cells)

@@ -11,7 +11,7 @@ from backends.cluster_api import Cluster
 from backends.model import Event, EventSource, Kind, Snapshot
 from backends.state.feed.listening import HISTORY
 from backends.state.wording import duration
-from tui.details.events import event_object, event_text, mark_text
+from tui.details.events import event_object, mark_text
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
@@ -19,6 +19,7 @@ from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for
 from tui.options import UsageError
 from tui.render import RenderContext
 from tui.tables.events import EventRow, events_table
+from tui.tables.spec import Record
 from tui.text.ago import stamp
 from tui.text.fit import fit
 from tui.text.span import line
@@ -55,10 +56,11 @@ class Printer:
             if self._json:
                 plain.record(record)
             else:
-                self._line(event, str(record["time"] or "-"), str(record["node"] or "-"), event_text(event, snapshot))
+                self._line(event, record)
         plain.flush()
 
-    def _line(self, event: Event, at: str, node: str, text: str) -> None:
+    def _line(self, event: Event, record: Record) -> None:
+        at, node, text = str(record["time"] or "-"), str(record["node"] or "-"), str(record["text"])
         name = event_object(event) or "-"
         code = event.attributes.get("exitCode", "")
         parts = (
@@ -66,7 +68,7 @@ class Printer:
             (fit(node, max(12, len(node))), ""),
             (fit(event.type or event.source.value, 9), "muted"),
             (fit(name, max(24, len(name))), ""),
-            (event.action or event.source.value, event.severity),
+            (str(record["action"]) or event.source.value, event.severity),
             (text or (f"exit {code}" if code else ""), ""),
         )
         row = line(*[span for number, part in enumerate(parts) for span in ((("  " if number else ""), ""), part)])

@@ -29,7 +29,7 @@ from backends.change.usage import help_target, usage_lines
 from backends.change.verbs import verb_of
 from backends.errors import TimedOut
 from backends.model import Kind
-from backends.redaction import redacted_text
+from backends.redaction import redacted
 from backends.state.fold.inputs import LOCAL_KINDS
 from tui.details.needed_nodes import node_of_container
 from tui.headless import plain
@@ -186,7 +186,7 @@ def _point_at(line: str, start: int, end: int) -> None:
 
     Secrets are redacted. If that changes the text up to ``end``, the marks would be misplaced and are omitted.
     """
-    shown = redacted_text(line)
+    shown = redacted({"Command": line})["Command"]
     plain.note(clean(f"  {shown}"))
     if shown[:end] == line[:end]:
         plain.note("  " + " " * start + "^" * max(1, end - start))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TypedDict, TypeVar, Unpack
 
+from backends.redaction import redacted_map
 from backends.state.severity import rank
 from tui.render import RenderContext
 from tui.tables.spec import Column, SortKey
@@ -77,7 +78,7 @@ def age_column(
 def labels_column(labels: Callable[[R], Mapping[str, str]], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns a table column of Docker labels. By default, it is shown only in the table's wide mode."""
     options.setdefault("wide", True)
-    return Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(labels(r))), **options)
+    return Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(redacted_map(labels(r)))), **options)
 
 
 def count_column(

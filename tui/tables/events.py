@@ -11,6 +11,7 @@ from typing import Unpack
 from backends.api import EventLog, Json
 from backends.model import Changes, Event, EventSource, Key, Kind, RelayService, Snapshot, Value
 from backends.quoting import command_line
+from backends.state.secrets import redacted_in
 from tui.details.events import (
     event_action,
     event_key,
@@ -130,7 +131,7 @@ class _EventRows:
 
     def detail(self, row: EventRow, ctx: RenderContext, cells: int) -> Detail:
         """Renders the detail pane for an event, including related events from 10 seconds before to 10 seconds after."""
-        event = row.event
+        event = redacted_in(row.event, ctx.snapshot)
         sheet = Sheet(ctx, cells)
         sheet.fact("action", event_action(event))
         sheet.fact("time", _precise_time(event.at, ctx))
@@ -253,7 +254,7 @@ def _what(row: EventRow, ctx: RenderContext) -> Line:
 
 def _record(row: EventRow, ctx: RenderContext) -> Record:
     """Returns an event as a JSON object. ``time`` is corrected for clock skew, but ``time_nano`` is not."""
-    event, snapshot = row.event, ctx.snapshot
+    event, snapshot = redacted_in(row.event, ctx.snapshot), ctx.snapshot
     return {
         "time": stamp(event.at),
         "time_nano": event.time_nano or int(event.time * 1e9),

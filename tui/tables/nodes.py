@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Mapping
 
 from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
+from backends.redaction import redacted_map
 from backends.state.grouping import Memo
 from backends.state.health import node_health
 from tui.details.load import metric_line
@@ -147,7 +148,7 @@ _COLUMNS: tuple[Column[Node], ...] = (
         "memory", "RAM", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
     ),
     text_column("platform", "PLATFORM", 14, lambda r, ctx: _platform(r), "muted", wide=True),
-    Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(r.labels)), wide=True, sort_key="L"),
+    Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(redacted_map(r.labels))), wide=True, sort_key="L"),
 )
 
 NODES: TableSpec[Node] = TableSpec(

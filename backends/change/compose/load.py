@@ -81,7 +81,7 @@ async def load_project(
         tuple(notes),
         capped(warnings),
         inactive,
-        mask.text,
+        mask.secrets,
     )
 
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from backends.change.compose.locator import KeyLocator
 from backends.change.stack_change import FileNote, Variable
+from backends.redaction import NO_SECRETS, SecretValues
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,8 +37,8 @@ class LoadedProject:
     warnings: tuple[str, ...] = ()
     inactive: tuple[str, ...] = ()
     """Names of the services whose profiles are not active."""
-    mask: Callable[[str], str] = field(default=str, repr=False)
-    """Replaces the values of the project's secret variables in a text with ``***``."""
+    secrets: SecretValues = NO_SECRETS
+    """The values of the project's secret variables."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,13 +15,11 @@ from backends.change.stack.env_file import env_entries
 from backends.change.stack.interpolation import Substitution, estimated, nested_substitutions, substitutions
 from backends.change.stack.yaml_tree import KeyPath, text_of
 from backends.change.stack_change import Variable
-from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
+from backends.redaction import HIDDEN, SecretValues, is_secret_name, redacted_arguments, redacted_text, redacted_value
 
 ScopeValues = Mapping[VariableScope, Mapping[str, str]]
 
 _MAX_WARNINGS = 50
-#: Shorter secrets are not masked in other text, because they would match by chance.
-_MIN_SECRET = 4
 _NAME = re.compile(r"[_a-zA-Z]\w*", re.ASCII)
 _UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
 
@@ -136,13 +134,8 @@ class SecretMask:
             for inner in nested_substitutions(entry.text)
         }
         hidden = self.names | {name for name in written - {"PWD"} if is_secret_name(name)}
-        secrets = {scope[name] for scope in scopes for name in hidden if len(scope.get(name, "")) >= _MIN_SECRET}
-        self._secrets = sorted(secrets, key=len, reverse=True)
-
-    def text(self, text: str) -> str:
-        for secret in self._secrets:
-            text = text.replace(secret, HIDDEN)
-        return text
+        self.secrets = SecretValues.of((name, scope[name]) for scope in scopes for name in hidden if name in scope)
+        self.text = self.secrets.text
 
     def value(self, name: str, value: str) -> str:
         shown = HIDDEN if value and name in self.names else redacted_value(name, value)

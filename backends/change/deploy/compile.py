@@ -20,6 +20,7 @@ from backends.change.deploy.rotation import Rotation
 from backends.change.spec import as_object
 from backends.change.stack.compile import intercept, record_writes
 from backends.change.stack.compose_file import locate_cli_error
+from backends.change.stack.fingerprints import add_fingerprints
 from backends.change.stack.history import plan_revision
 from backends.change.stack.order import COMPLETED, HEALTHY, in_dependency_order
 from backends.change.stack.revisions import list_objects, read_revisions, read_stack
@@ -58,6 +59,8 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
             as_object(call.body)["Data"] = base64.b64encode(content).decode()
         if call.path.startswith("/services/") and (mode := file.modes.get(str(as_object(call.body).get("Name")))):
             as_object(call.body)["Mode"] = dict(mode)
+    specs = [as_object(call.body) for call in responder.writes if call.path.startswith("/services/")]
+    add_fingerprints(specs, project.secrets)
     state = await read_stack(recorder.engine, request.name, revisions)
     rotation = Rotation(recorder, state, keeps_manual=not request.options.flag("reset-rotated"))
     responder.writes = await rotation.rewrite(responder.writes)
@@ -86,7 +89,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
         notes=tuple(note for note in notes if not note.serious),
         variables=project.variables,
         locate=locate_key,
-        mask=project.mask,
+        secrets=project.secrets,
     )
 
 

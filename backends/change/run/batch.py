@@ -12,7 +12,7 @@ from backends.change.plan import Plan
 from backends.change.predict.drain import Drain
 from backends.change.predict.summary import warnings
 from backends.change.prediction import predicted
-from backends.change.request import Request, RequestSequence
+from backends.change.request import Request, RequestSequence, knowing
 from backends.change.run.bound import Bound, Prepared
 from backends.change.run.changer import AcceptedCallback, Changer, ProgressCallback
 from backends.change.run.journal import ChangeStatus
@@ -194,6 +194,8 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
     facts += [
         (label, f"{_name(plan)}: {text}") for plan in plans for label, text in plan.facts if (label, text) not in shared
     ]
+    for plan in plans:
+        request = knowing(request, plan.request.known_secrets)
     whole = Plan(
         _title(plans, _node_names(parts)),
         (*(text for plan in plans for text in plan.main), ORDER),

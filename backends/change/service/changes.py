@@ -10,8 +10,9 @@ new constraints.
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any
 
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
@@ -20,7 +21,8 @@ from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.service.task_parts import resource_kind
 from backends.change.spec import Spec, nested, target_of
-from backends.redaction import HIDDEN, redacted_arguments, redacted_text, redacted_value
+from backends.redaction import HIDDEN, redacted, secrets_of
+from backends.redaction.values import FINGERPRINTS_LABEL
 from backends.state.wording import listing, short_image, truncate_at_difference
 
 
@@ -100,6 +102,23 @@ _EFFECTS: tuple[tuple[Path, Effect], ...] = (
 )
 
 
+@dataclass(frozen=True)
+class _Comparison:
+    """Two versions of a service spec, and other objects that may reveal which of their values are secrets."""
+
+    specs: tuple[Spec, Spec]
+    related: tuple[object, ...]
+
+    @cached_property
+    def redacted_fields(self) -> list[dict[Path, Any]]:
+        secrets = secrets_of(*self.specs, *self.related)
+        old, new = (fields(redacted(spec, secrets)) for spec in self.specs)
+        if FINGERPRINTS in new and FINGERPRINTS not in old:
+            # Nothing identifies the old secrets, so drop the old value of each field that now has one.
+            old = {path: text for path, text in old.items() if HIDDEN in str(text) or HIDDEN not in str(new.get(path))}
+        return [old, new]
+
+
 @dataclass(frozen=True, slots=True)
 class FieldChange:
     """One field whose value differs between two versions of a service spec."""
@@ -109,10 +128,7 @@ class FieldChange:
     """The old value; ``None`` if the field is added."""
     after: Any
     """The new value; ``None`` if the field is removed."""
-    entrypoints: Sequence[str] = field(default=(), compare=False, repr=False)
-    """The words of the container's entrypoint in the old and new service spec. The program name is needed to tell which
-    command arguments are passwords and must be redacted.
-    """
+    comparison: _Comparison = field(compare=False, repr=False)
 
     @property
     def effect(self) -> Effect:
@@ -127,17 +143,23 @@ class FieldChange:
 
     @property
     def values(self) -> tuple[str, str]:
-        """The old and new value formatted for display, without redacting secrets; empty if absent."""
-        return _format_value(self.path, self.before), _format_value(self.path, self.after)
+        """The old and new value formatted for display, with secrets redacted; empty if absent."""
+        old, new = (
+            "" if value is None else _format_value(self.path, shown[self.path]) if self.path in shown else HIDDEN
+            for value, shown in zip((self.before, self.after), self.comparison.redacted_fields, strict=True)
+        )
+        return old, new
 
 
-def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
-    """Returns the fields that differ between two service specs, in the order in which they appear."""
-    old, new = fields(before), fields(after)
+def changes(before: Spec, after: Spec, *related: object) -> tuple[FieldChange, ...]:
+    """Returns the fields that differ between two service specs, in the order in which they appear.
+
+    The secrets of the ``related`` Docker objects are also redacted when a change is displayed.
+    """
+    old, new, comparison = fields(before), fields(after), _Comparison((before, after), related)
     paths = dict.fromkeys((*old, *new))
-    entrypoints = [word for spec in (old, new) for word in spec.get((*CONTAINER, "Command"), ())]
     return tuple(
-        FieldChange(path, old.get(path), new.get(path), entrypoints) for path in paths if old.get(path) != new.get(path)
+        FieldChange(path, old.get(path), new.get(path), comparison) for path in paths if old.get(path) != new.get(path)
     )
 
 
@@ -225,8 +247,9 @@ def _spaced(name: str) -> str:
 _LONG_VALUE = 60
 #: Spec paths of the image, and of the platforms that the docker CLI looks up for that image.
 IMAGE, PLATFORMS = (*CONTAINER, "Image"), ("TaskTemplate", "Placement", "Platforms")
-#: Spec paths that are not shown as changes: values derived from the image, and the counter that ``--force`` increments.
-_DERIVED = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
+FINGERPRINTS = ("Labels", FINGERPRINTS_LABEL)
+#: Spec paths that are not shown as changes: values derived from others, and the counter that ``--force`` increments.
+_DERIVED = frozenset({PLATFORMS, FINGERPRINTS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
 
 
 def changed_values(
@@ -288,7 +311,7 @@ def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
 def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedValue:
     label, (old, new) = change.label(networks), _format_pair(change)
     if old == new and HIDDEN not in old and None not in (change.before, change.after):
-        old, new = map(redacted_text, change.values)  # the difference is in a detail that is normally omitted
+        old, new = change.values  # the difference is in a detail that is normally omitted
     if change.before is None:
         message = f"{label} is added" + (f": {new}." if new and not label.endswith(f" {new}") else ".")
     elif change.after is None:
@@ -310,14 +333,7 @@ def _format_pair(change: FieldChange) -> tuple[str, str]:
         return _attached(change.before), _attached(change.after)
     if path[2:3] in (("Secrets",), ("Configs",)):
         return _format_file(change.before), _format_file(change.after)
-    if path[-1] in ("Args", "Command", "Test"):
-        old, new = (
-            " ".join(redacted_arguments(value or (), change.entrypoints if path[-1] == "Args" else ()))
-            for value in values
-        )
-    else:
-        old, new = (redacted_value(path[-1], text) if text else "" for text in change.values)
-    return old, new
+    return change.values
 
 
 def _with_digest(reference: str) -> str:

@@ -26,7 +26,8 @@ from backends.change.service.requests import ServiceCreate
 from backends.change.spec import Spec
 from backends.model import MountSpec, Node, Service, Snapshot
 from backends.model.service import ONE_OFF_LABEL
-from backends.redaction import redacted_arguments
+from backends.redaction import redacted_arguments, secrets_of
+from backends.redaction.values import FINGERPRINTS_LABEL
 from backends.state.relations import relations
 from backends.state.wording import listing, plural, short_image
 
@@ -119,7 +120,7 @@ def copy_request(
         "mount": tuple(_expanded_mount(text, service) for text in values["mount"]),
         "network": tuple(show_attachment({**network, "Aliases": []}) for network in networks),
         "constraint": (*values["constraint"], f"node.id=={node.id}"),
-        "label": labels,
+        "label": (*labels, *(text for text in original.values("label") if text.startswith(FINGERPRINTS_LABEL))),
         "container-label": labels,
         "endpoint-mode": ("dnsrr",),  # no virtual IP
         "entrypoint": ("sleep",),
@@ -129,7 +130,8 @@ def copy_request(
         "with-registry-auth": ("true",) if registry_auth else (),
         **dict.fromkeys(("no-healthcheck", "no-resolve-image", "detach"), ("true",)),
     }
-    return ServiceCreate(image=service.image, command=(str(LIFETIME * 3600),), options=OptionSet.of(CREATE, values))
+    command, options = (str(LIFETIME * 3600),), OptionSet.of(CREATE, values)
+    return ServiceCreate(image=service.image, command=command, options=options, known_secrets=secrets_of(spec))
 
 
 def _expanded_mount(text: str, service: Service) -> str:
@@ -174,7 +176,8 @@ def describe(
 
     ``has_data`` is true if that node is known to have the data of the service's local volumes and bind mounts.
     """
-    program = f"Runs {quoting.join(redacted_arguments(command))}" if command else "Opens a shell"
+    shown = redacted_arguments(secrets_of(spec).words(command))
+    program = f"Runs {quoting.join(shown)}" if command else "Opens a shell"
     main = (
         f"{program} in a temporary copy of {service.name} on {node.name}, with its image "
         f"{short_image(service.image)}, environment, secrets, configs, networks and mounts.",

@@ -14,6 +14,7 @@ from backends.change.service.changes import keyed
 from backends.change.service.defaults import normalized
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.spec import Spec, as_object, ensure_dict, nested
+from backends.change.stack.fingerprints import keep_fingerprints
 from backends.model.service import IMAGE_LABEL
 
 #: Lists whose order is irrelevant. The CLI sorts most of them, differently in each version.
@@ -32,6 +33,7 @@ def reconciled_spec(before: Spec, posted: Spec, networks: Mapping[str, str], api
     cosmetically, such as in the order of ``Env``, the form in ``before`` is kept.
     """
     after = normalized(posted, api_version)
+    keep_fingerprints(before, after)
     task = ensure_dict(after, "TaskTemplate")
     for attachment in task.get("Networks", ()):
         attachment["Target"] = networks.get(attachment["Target"], attachment["Target"])

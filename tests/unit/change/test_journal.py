@@ -25,7 +25,7 @@ from backends.change.run.send import send
 from backends.change.steps import ApiCall
 from backends.errors import ReadOnly
 from backends.model import EngineInfo, Snapshot, SwarmMembership
-from backends.redaction import HIDDEN, redacted_body
+from backends.redaction import HIDDEN, redacted
 from tests.unit.change.scripted import NoWait, Scripted
 from tests.unit.change.support import StandIn, command_environment
 from tests.unit.change.world import world
@@ -55,9 +55,9 @@ def test_secrets_are_redacted_in_request_bodies() -> None:
     data = ApiCall("POST", "/secrets/create", {"Name": "x", "Data": "czNjcmV0"})
     env = ApiCall("POST", "/services/create", {"TaskTemplate": {"ContainerSpec": {"Env": ["DB_PASS=x", "A=1"]}}})
     # THEN what is written has none of them
-    assert redacted_body(join.body) == {"JoinToken": HIDDEN, "RemoteAddrs": ["a"]}
-    assert redacted_body(data.body) == {"Name": "x", "Data": HIDDEN}
-    assert "DB_PASS=***" in json.dumps(redacted_body(env.body))
+    assert redacted(join.body) == {"JoinToken": HIDDEN, "RemoteAddrs": ["a"]}
+    assert redacted(data.body) == {"Name": "x", "Data": HIDDEN}
+    assert "DB_PASS=***" in json.dumps(redacted(env.body))
     # ordinary names are not redacted
     request = parse_line("docker service create -e USER=me --constraint node.labels.key==a nginx")
     assert isinstance(request, Request)

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from pathlib import Path
 
 from backends import folders
-from backends.redaction import redacted_text
+from backends.model import Service
+from backends.redaction import redacted_text, secrets_of
 from tui.text.line_edit import is_printable
 
 #: Maximum number of lines, in memory and in the file.
@@ -23,9 +25,13 @@ def _is_plain(line: str) -> bool:
     return all(character in "\n\t" or is_printable(character) for character in line)
 
 
-def is_safe_to_store(line: str) -> bool:
-    """Returns whether a command line is free of secrets, such as ``PASSWORD=…``, and may be saved in history."""
-    return redacted_text(line) == line and not _TRACED_QUERY.search(line)
+def is_safe_to_store(line: str, services: Iterable[Service] = ()) -> bool:
+    """Returns whether a command line is free of secrets, such as ``PASSWORD=…``, and may be saved in history.
+
+    This includes the secrets of those ``services`` that the line names.
+    """
+    secrets = secrets_of(*(service for service in services if service.name in line))
+    return redacted_text(secrets.text(line)) == line and not _TRACED_QUERY.search(line)
 
 
 class CommandHistory:

@@ -252,7 +252,7 @@ class CommandPane(FooterPopup):
     def _run(self, text: str, command: ParsedCommand) -> None:
         from tui.actions.line.history import is_safe_to_store
 
-        if is_safe_to_store(text):
+        if is_safe_to_store(text, self._ui.cluster.snapshot.services.values()):
             self._command_history.add(text)
         self._ui.run_action_spec(command.action, command.context)
 

@@ -24,7 +24,6 @@ from backends.change.steps import query, segment
 from backends.cluster_api import Cluster
 from backends.errors import BackendError, BadResponse
 from backends.model import Key, Service, Snapshot
-from backends.redaction import redacted_value
 from backends.state.wording import listing, plural
 from tui.details.spec_text import format_update_config
 from tui.forms.lines import alert, and_more, heading, pair, quiet, restarts, wrapped
@@ -211,8 +210,7 @@ def _shown(change: FieldChange) -> tuple[str, str]:
         return _pair(values, cpu)
     if last in _TIMES:
         return _pair(values, lambda nanoseconds: duration(nanoseconds / 1e9))
-    old, new = change.values
-    return redacted_value(last, old), redacted_value(last, new)
+    return change.values
 
 
 def _mount(mount: Any) -> str:

@@ -13,6 +13,7 @@ from backends.errors import BackendError
 from backends.model import Container, Key, Kind
 from backends.redaction import redacted_text
 from backends.state.relations import node_of
+from backends.state.secrets import service_secrets
 from backends.state.wording import plural
 from tui.details.load import load_block, percent
 from tui.details.sheet import Sheet
@@ -94,6 +95,7 @@ class ContainerProcessesPage(InspectPage):
             sheet.text(self.waiting)
         titles, processes = self._processes.get("Titles") or (), self._processes.get("Processes") or ()
         live = self.ui.cluster.processes(container.id) if container.state == "running" else ()
+        secrets = service_secrets(container, ctx.snapshot)
         if live:
             sheet.head("Processes", plural(len(live), "process", "processes"))
             cells = [
@@ -102,7 +104,7 @@ class ContainerProcessesPage(InspectPage):
                     process.user,
                     line((percent(cpu), "" if cpu >= 0.05 else "muted")),
                     size(process.memory),
-                    redacted_text(process.command),
+                    redacted_text(secrets.text(process.command)),
                 )
                 for process, cpu in live
             ]
@@ -110,7 +112,8 @@ class ContainerProcessesPage(InspectPage):
         elif processes:
             sheet.head("Processes", plural(len(processes), "process", "processes"))
             heads = [str(title).lower() for title in titles]
-            sheet.grid(heads, [[str(cell) for cell in row] for row in processes], "r" if heads[:1] == ["pid"] else "")
+            rows = [[redacted_text(secrets.text(str(cell))) for cell in row] for row in processes]
+            sheet.grid(heads, rows, "r" if heads[:1] == ["pid"] else "")
         elif self._files is not None:
             sheet.head("Processes", "none")
             sheet.text((f"The container is {container.state}.", "muted"))

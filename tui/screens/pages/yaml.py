@@ -10,8 +10,9 @@ from dataclasses import replace
 
 from backends.api import Json
 from backends.model import Key
-from backends.redaction import redacted_body
-from tui.details.objects import name_of
+from backends.redaction import redacted
+from backends.state.secrets import service_secrets
+from tui.details.objects import get, name_of
 from tui.details.raw import RawDocument, as_json, as_yaml, render
 from tui.frame import titles
 from tui.locations import Location
@@ -49,9 +50,10 @@ class YamlPage(InspectPage):
 
     def _render_document(self) -> None:
         if self._document is not None and self._ctx is not None:
-            redacted = redacted_body(self._document)
-            self._hides = redacted != self._document
-            self._raw = render(redacted, self._ctx.snapshot, self._ctx.now, form=self._format)
+            snapshot = self._ctx.snapshot
+            shown = redacted(self._document, service_secrets(get(snapshot, self.location.scope[-1]), snapshot))
+            self._hides = shown != self._document
+            self._raw = render(shown, snapshot, self._ctx.now, form=self._format)
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         return self._raw.lines or ((self.waiting,),)

@@ -1,7 +1,4 @@
-"""Redacts secrets in everything that is shown or stored, such as the screen, logs, reports and form drafts.
-
-``redacted_text`` handles plain text. The other functions handle structured data, such as argument lists and Engine API
-JSON.
+"""Recognizes secrets in a text or an argument list by their name, syntax or format.
 
 All functions must run in linear time. So every regular expression is anchored, has a bounded length, or consumes the
 input that it scans. A repeated group is made atomic with ``(?>...)``, not with a possessive quantifier, which early
@@ -11,8 +8,7 @@ releases of Python 3.11 match wrongly on groups.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Iterator, Sequence
 
 #: Replaces a secret.
 HIDDEN = "***"
@@ -177,6 +173,9 @@ _BY_FORMAT = (
     re.compile(r"()SWM(?:TKN|KEY)-[\w-]++"),
     re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
     re.compile(rf"""({_ACL_RULES}["'\\]?>)[^\s"']++(?>(?: ++>[^\s"']++)*)"""),
+    re.compile(
+        r"()(?:\$\$?(?:apr1|2[abxy]|argon2(?:id|i|d))\$|(?<=:)\$[156y]\$|\{S?SHA\})[\w$./+=]{16,}+"
+    ),  # password hashes
     re.compile(r"(\bBearer )[\w.~+/=-]++"),
     re.compile(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
     re.compile(r"""((?<![^\s"'=])pass:)[^\s"']++"""),
@@ -193,10 +192,8 @@ _BEFORE_SECRET = re.compile(
     rf"|\bPASSWORD[ (](?={_QUOTE})|\.auth\([^,()]{{1,256}}+, ?(?={_QUOTE})"
 )
 
-#: Engine API fields that are entirely secret, fields that hold a command, and maps whose keys the user chooses.
-_SECRET_FIELDS = frozenset({"Data", "JoinToken", "UnlockKey", "SigningCAKey"})
-_COMMAND_FIELDS = frozenset({"Args", "Command", "Cmd", "Entrypoint", "Test", "Env"})
-_MAP_FIELDS = frozenset({"Labels", "Annotations", "Options", "DriverOpts", "Config"})
+#: A single word or path that no pattern can match.
+_PLAIN = re.compile(r"(?!.*(?:SWM|\.com/))[\w./][\w.]*+(?>(?:(?:/(?!-)|(?<!/)-)[\w.]*+)*)")
 
 
 def is_secret_name(name: str) -> bool:
@@ -217,6 +214,8 @@ def redacted_text(text: str, *, is_argument: bool = False) -> str:
 
     Pass ``is_argument`` if ``text`` is a single command-line argument. A space then does not end a secret value.
     """
+    if not text or _PLAIN.fullmatch(text):
+        return text
     for pattern in _BY_FORMAT:
         text = pattern.sub(rf"\1{HIDDEN}", text)
     if "@" in text:
@@ -267,53 +266,6 @@ def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) ->
         hide = bool(_NAME.fullmatch(word)) and options.takes_secret(word)
         options.note(word, before.rstrip(" ").endswith(_SEPARATORS))
     return result[len(program) :]
-
-
-def secrets_in(arguments: Sequence[str]) -> Iterator[str]:
-    """Yields the secrets in a list of command-line arguments or environment variables.
-
-    For example, ``PASSWORD=x`` gives ``x``. The secrets are the substrings that ``redacted_arguments`` replaces with
-    ``***``.
-    """
-    for word, redacted in zip(arguments, redacted_arguments(arguments), strict=True):
-        if redacted != word and HIDDEN in redacted:
-            first, *between, last = redacted.split(HIDDEN)
-            rest = word[len(first) : len(word) - len(last)]
-            for kept in filter(None, between):
-                secret, _, rest = rest.partition(kept)
-                yield secret
-            yield rest
-
-
-def redacted_body(body: Any, field: str = "") -> Any:
-    """Returns a copy of Engine API JSON with secrets, such as passwords, replaced by ``***``.
-
-    If ``body`` is part of a larger JSON object, ``field`` is its key there.
-    """
-    if isinstance(body, Mapping):
-        return {key: _redacted_member(body, key, field) for key in body}
-    if field in _SECRET_FIELDS and body:
-        return HIDDEN
-    if isinstance(body, list | tuple):
-        if field in _COMMAND_FIELDS and _is_argument_list(body):
-            return redacted_arguments(body)
-        return [redacted_body(member) for member in body]
-    return redacted_text(body) if isinstance(body, str) else body
-
-
-def _redacted_member(parent: Mapping[str, Any], key: str, field: str) -> Any:
-    value = parent[key]
-    if field in _MAP_FIELDS and isinstance(value, str):
-        return redacted_value(key, value)
-    if key in ("Args", "Cmd") and _is_argument_list(value):  # their program is in another field
-        program = parent.get("Command") or parent.get("Entrypoint") or [parent.get("Path", "")]
-        if _is_argument_list(program):
-            return redacted_arguments(value, program)
-    return redacted_body(value, key)
-
-
-def _is_argument_list(value: Any) -> bool:
-    return isinstance(value, list | tuple) and all(isinstance(word, str) for word in value)
 
 
 def _is_port_mapping(option: str, value: str) -> bool:

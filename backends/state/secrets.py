@@ -1,0 +1,33 @@
+"""Redacts objects of a snapshot. A task, container or event also has the secrets of its service."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from backends.model import Event, Service, Snapshot
+from backends.redaction import NO_SECRETS, SecretValues, redacted, secrets_of
+from backends.state.grouping import Memo
+
+T = TypeVar("T")
+
+_SECRETS: Memo[SecretValues] = Memo(per="services")
+
+
+def service_id_of(subject: object) -> str:
+    """Returns the ID of the service that an object is or belongs to; empty if there is none."""
+    if isinstance(subject, Event):
+        return subject.attributes.get("com.docker.swarm.service.id") or subject.attributes.get("service", "")
+    return subject.id if isinstance(subject, Service) else getattr(subject, "service_id", "")
+
+
+def service_secrets(subject: object, snapshot: Snapshot) -> SecretValues:
+    """Returns the secrets of the service that an object is or belongs to."""
+    service = snapshot.services.get(service_id_of(subject))
+    if service is None:
+        return NO_SECRETS
+    return _SECRETS.get(snapshot, (service,), lambda: secrets_of(service), id=service.id)
+
+
+def redacted_in(subject: T, snapshot: Snapshot) -> T:
+    """Returns an object without its own secrets and those of its service."""
+    return redacted(subject, service_secrets(subject, snapshot))
