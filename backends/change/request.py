@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
-from typing import Any, ClassVar, Self
+from typing import Any, ClassVar, Self, TypeVar
 
 from backends import quoting
 from backends.change.cli.flags import FlagTable, OptionSet
@@ -168,7 +168,10 @@ def render(request: Request) -> str:
     return quoting.join(rendered_words(request))
 
 
-def knowing(request: Request, secrets: SecretValues) -> Request:
+_R = TypeVar("_R", bound=Request)
+
+
+def knowing(request: _R, secrets: SecretValues) -> _R:
     """Returns the same command, in whose redacted form ``secrets`` are hidden too."""
     return replace(request, known_secrets=request.known_secrets | secrets) if secrets else request
 

@@ -2,6 +2,7 @@
 
 Docker's archive API (``docker cp``) works without any program in the image. However, it shows tmpfs mounts, ``/dev``,
 ``/proc`` and ``/sys`` as empty directories. Those paths are read by running programs in the container instead.
+So are the swarm's secrets and configs.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import io
 import posixpath
 import stat
 import tarfile
+import time
 from collections.abc import Callable
 from typing import IO, BinaryIO, TypeVar, cast
 
@@ -21,6 +23,7 @@ from backends.cluster_api import Cluster
 from backends.engine.exec import CHUNK, HijackedExec
 from backends.engine.paths import segment
 from backends.errors import BackendError, Disconnected, NotFound, TimedOut
+from backends.files.swarm_files import SECRETS_FOLDER, SwarmFile, files_in_mountinfo, files_of_task, stored_content
 from backends.model import Container, ContainerDetail, ContainerMount
 from backends.wire.detail import container_detail
 
@@ -58,6 +61,11 @@ class ContainerFiles:
         self.user = inspected.user
         self.mounts = {path: ContainerMount(type=kind, destination=path) for path, kind in _BUILT_IN.items()}
         self._visited: dict[str, PathStat | None] = {}
+        self.swarm_files: dict[str, SwarmFile] = {}
+        """The mounted secrets and configs, by path."""
+        self.warning = ""
+        """Set if it is unknown which files are secrets or configs."""
+        self._contents: dict[str, bytes] = {}
 
     @classmethod
     async def open(cls, cluster: Cluster, container: Container, *, writing: bool = False) -> ContainerFiles:
@@ -78,7 +86,47 @@ class ContainerFiles:
         for mount in sorted(mounts, key=lambda mount: len(mount.destination)):
             path = await files.resolve(mount.destination) if exact else mount.destination
             files.mounts[path] = ContainerMount(type=mount.type, destination=path, read_only=mount.read_only)
+        if container.task_id:
+            for path, file in (await files._find_swarm_files()).items():
+                files.swarm_files[await files.resolve(path)] = file
         return files
+
+    async def _find_swarm_files(self) -> dict[str, SwarmFile]:
+        if (found := await files_of_task(self._cluster.engine, self.container.task_id)) is not None:
+            return found
+        with contextlib.suppress(BackendError):
+            code, output, _ = await self.run("cat", "/proc/self/mountinfo")
+            if code == 0:
+                return files_in_mountinfo(output.decode("utf-8", "surrogateescape"))
+        self.mounts.setdefault(SECRETS_FOLDER, ContainerMount(type="tmpfs", destination=SECRETS_FOLDER))
+        self.warning = "No manager lists the container's secrets and configs, so a copy of one lacks its content."
+        return {}
+
+    async def swarm_content(self, path: str) -> bytes:
+        """Returns the content of one of ``swarm_files``."""
+        if path not in self._contents:
+            stored = await stored_content(self._cluster.engine, self.swarm_files[path])
+            self._contents[path] = await self._read_by_cat(path) if stored is None else stored
+        return self._contents[path]
+
+    async def _read_by_cat(self, path: str) -> bytes:
+        for user in _USERS:
+            code, output, errors = await self.run("cat", path, user=user)
+            if code == 0:
+                return output
+        reason = _failure("cat", code, errors) if self.running else "The container is not running."
+        raise BackendError(
+            f"{path} is {self.swarm_files[path].label}, which only a program in the container can read. {reason}",
+            hint="Copy it from a running task whose image has cat.",
+        )
+
+    def refuse_swarm_file(self, path: str) -> None:
+        """Raises ``BackendError`` if ``path`` is a secret or config. The engine would write beneath it, unseen."""
+        if file := self.swarm_files.get(path):
+            raise BackendError(
+                f"{path} is {file.label}, which is read-only.",
+                hint="Create a new version of it, and update the service.",
+            )
 
     def mount_of(self, path: str) -> ContainerMount:
         """Returns the container's mount that contains ``path``. Resolve any symlinks in ``path`` first."""
@@ -111,7 +159,7 @@ class ContainerFiles:
         resolved, names = "/", [name for name in posixpath.normpath(f"/{path}").split("/") if name]
         for count, name in enumerate(names, 1):
             resolved = posixpath.join(resolved, name)
-            if self.is_runtime_mount(resolved) or (count == len(names) and not follow):
+            if self.is_runtime_mount(resolved) or resolved in self.swarm_files or (count == len(names) and not follow):
                 continue
             if resolved not in self._visited:
                 self._visited[resolved] = await self.stat(resolved)
@@ -142,6 +190,8 @@ class ContainerFiles:
 
         The caller must already have resolved any symlinks in the parent directories.
         """
+        if file := self.swarm_files.get(path):
+            return PathStat(len(await self.swarm_content(path)), mode=file.mode)
         if not self.is_runtime_mount(path):
             return await self.engine.path_stat(self.container.id, path)
         for user in _USERS:
@@ -166,6 +216,8 @@ class ContainerFiles:
                 raise _EmptyArchive
             return consume(stream)
 
+        if file := self.swarm_files.get(path):
+            return await asyncio.to_thread(consume, _archive_of(path, await self.swarm_content(path), file.mode))
         if self.mount_of(path).type == "kernel":  # these files report a size of 0, so tar would copy nothing
             raise self.runtime_mount_error(path)
         if not self.is_runtime_mount(path):
@@ -248,6 +300,15 @@ class ContainerFiles:
         session = await self._cluster.exec(self.container.key, request)
         assert isinstance(session, HijackedExec)
         return session
+
+
+def _archive_of(path: str, content: bytes, mode: int) -> BinaryIO:
+    stream, member = io.BytesIO(), tarfile.TarInfo(posixpath.basename(path))
+    member.size, member.mode, member.mtime = len(content), mode, time.time()
+    with tarfile.open(fileobj=stream, mode="w") as tar:
+        tar.addfile(member, io.BytesIO(content))
+    stream.seek(0)
+    return stream
 
 
 async def _feed(session: HijackedExec, source: BinaryIO) -> None:

@@ -68,6 +68,8 @@ async def copy_out(
         raise NotFound(f"{source} is not a directory in the container.", status=404)
     if entry.is_special:
         raise BackendError(f"{source} is {SPECIAL}, which cannot be copied.")
+    if files.warning and not (entry.size or entry.is_folder or entry.target):
+        raise BackendError(f"{source} looks empty. {files.warning}", hint="Connect to a manager of the swarm.")
     progress.total = 0 if entry.is_folder else entry.size
     name = posixpath.basename(posixpath.normpath(source))
     contents = _means_contents(source) or not name  # "/" has no base name, so its contents are copied
@@ -81,6 +83,7 @@ async def copy_out(
     if not files.is_runtime_mount(path):
         hidden = (point for point in files.mounts if files.is_runtime_mount(point) and is_below(point, path))
         progress.skipped += [f"{point} is a tmpfs or kernel mount; copy it separately" for point in hidden]
+    progress.warning = f"{progress.warning} {files.warning}".strip()
     return destination
 
 
@@ -99,6 +102,14 @@ async def _download(
     ``confirm`` is called first.
     """
     copy = StagedCopy(destination, progress, merge=merge)
+    for point, file in files.swarm_files.items():
+        if point != path and is_below(point, path):
+            name = Path(point).relative_to(path)
+            try:
+                copy.substitutes[name] = await files.swarm_content(point), file.mode
+            except BackendError as error:
+                copy.substitutes[name] = None
+                progress.skipped.append(str(error))
     try:
         replaced = await files.read(path, copy.unpack)
         if merge and replaced:
@@ -137,6 +148,7 @@ async def copy_in(
 
     files = await ContainerFiles.open(cluster, container, writing=True)
     path = await files.resolve(target)
+    files.refuse_swarm_file(path)
     if files.is_runtime_mount(path):
         check_writable(files, posixpath.join(path, name) if path in files.mounts or _means_folder(target) else path)
     into = kind_at(await files.stat(path)) == FOLDER

@@ -82,7 +82,16 @@ async def entries_in(files: ContainerFiles, path: str) -> Folder:
         code, output, _ = await files.run(*command)
         if code < 126 and (code == 0 or output):
             return Folder(path, await asyncio.to_thread(read_rows, output.decode("utf-8", "surrogateescape"), base))
-    return await files.read(path, lambda stream: read_headers(stream, path))
+    folder = await files.read(path, lambda stream: read_headers(stream, path))
+    return replace(folder, entries=tuple([await _with_true_size(files, path, entry) for entry in folder.entries]))
+
+
+async def _with_true_size(files: ContainerFiles, folder: str, entry: Entry) -> Entry:
+    """Corrects the size of a secret or config, if it can be read."""
+    if (path := posixpath.join(folder, entry.name)) in files.swarm_files:
+        with contextlib.suppress(BackendError):
+            return replace(entry, size=len(await files.swarm_content(path)))
+    return entry
 
 
 def read_rows(text: str, base: str) -> tuple[Entry, ...]:

@@ -11,7 +11,7 @@ import shutil
 import stat
 import tarfile
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from io import BytesIO
 from pathlib import Path
@@ -222,6 +222,8 @@ class StagedCopy:
         self._stage = ""
         self._folders: dict[Path, tarfile.TarInfo] = {}
         self._skipped: list[str] = []
+        self.substitutes: dict[Path, tuple[bytes, int] | None] = {}
+        """The true (content, mode) of files in the archive, by relative path; ``None`` leaves a file out."""
 
     @property
     def _part(self) -> Path:
@@ -240,7 +242,7 @@ class StagedCopy:
         except OSError as error:
             raise OSError(error.errno, error.strerror, str(folder)) from error
         with tarfile.open(fileobj=stream, mode="r|", bufsize=BLOCK, tarinfo=_StrictHeader) as tar:
-            self._folders, self._skipped = _unpack(tar, self._part, self._progress)
+            self._folders, self._skipped = _unpack(tar, self._part, self._progress, self.substitutes)
         while stream.read(BLOCK):
             pass  # read to the end, where the sender may still report a failure
         if not os.path.lexists(self._part):
@@ -284,7 +286,9 @@ class StagedCopy:
             shutil.rmtree(self._stage, ignore_errors=True)
 
 
-def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
+def _unpack(
+    tar: tarfile.TarFile, part: Path, progress: CopyProgress, substitutes: Mapping[Path, tuple[bytes, int] | None]
+) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
     """Extracts ``tar`` to the temporary path ``part``, from which the caller moves the files into place.
 
     Returns the tar header of each extracted directory, and a message for each skipped entry.
@@ -305,6 +309,11 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
         if member.isdir():
             path.mkdir(mode=0o700, exist_ok=True)
             folders[path] = member
+        elif substitutes and (name := path.relative_to(part)) in substitutes:
+            if substitute := substitutes[name]:
+                content, member.mode = substitute
+                progress.done += path.write_bytes(content)
+                _set_metadata(path, member)
         elif member.issym() and member.linkname and "\0" not in member.linkname:
             links[path] = member.linkname
         elif original is not None and original in links:

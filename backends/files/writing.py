@@ -96,6 +96,7 @@ def check_writable(files: ContainerFiles, path: str) -> None:
 
     Symlinks in ``path`` must already be resolved.
     """
+    files.refuse_swarm_file(path)
     if files.is_runtime_mount(path):
         raise files.runtime_mount_error(path, writing=True)
     if files.mount_of(path).read_only:
@@ -218,6 +219,7 @@ class _Upload:
         folders: dict[str, dict[str, Entry] | None] = {posixpath.dirname(self._path): None}
         for path, item in self._items.items():
             folder, name = posixpath.split(path)
+            files.refuse_swarm_file(path)
             if files.is_runtime_mount(path):
                 raise files.runtime_mount_error(path, writing=True)
             entry = None

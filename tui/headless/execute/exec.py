@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import fcntl
 import os
+import stat
+import termios
 from dataclasses import replace
 
 from backends.api import ExecRequest, ExecSession
@@ -51,6 +54,23 @@ def build_request(args: Arguments) -> ExecRequest:
     )
 
 
+def warn_of_unread_input(args: Arguments) -> None:
+    """Warns if a file or pipe on stdin has data that the command did not get.
+
+    The data is not consumed, because it may be meant for a surrounding ``while read`` loop. A file that is partly read
+    belongs to such a loop, and causes no warning.
+    """
+    with contextlib.suppress(OSError):
+        status = os.fstat(0)
+        if stat.S_ISREG(status.st_mode):
+            is_waiting = status.st_size > 0 and os.lseek(0, 0, os.SEEK_CUR) == 0
+        else:
+            is_waiting = stat.S_ISFIFO(status.st_mode) and any(fcntl.ioctl(0, termios.FIONREAD, bytes(4)))
+        if is_waiting and not args.interactive:
+            fix = "run it in one container with -i" if args.all or args.nodes else "add -i"
+            plain.print_message(f"stdin was not passed to the command: {fix}, or silence this with </dev/null")
+
+
 def _env(variable: str) -> str:
     """Expands ``-e NAME`` to ``NAME=value`` from the local environment, as ``docker exec`` does.
 
@@ -92,6 +112,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         return await attach(session, exec_request, name)
     finally:
         await session.close()
+        warn_of_unread_input(args)
 
 
 def _title(finder: Finder, container: Container) -> str:

@@ -20,7 +20,7 @@ from backends.exec_results import (
 )
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.execute.exec import build_request
+from tui.headless.execute.exec import build_request, warn_of_unread_input
 from tui.headless.find_container import Finder
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster
@@ -49,6 +49,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     results, stopped = await gather_results(
         tasks, [interrupted(ExecResult(n, node, c.id, c.node_id)) for c, n, node in named]
     )
+    warn_of_unread_input(args)
     return report(results, replicas.unreachable, args, connection, stopped=stopped)
 
 

@@ -13,7 +13,7 @@ from backends.model import Kind
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.do import confirm, journal_of
-from tui.headless.execute.exec import attach, build_request
+from tui.headless.execute.exec import attach, build_request, warn_of_unread_input
 from tui.headless.find_container import node_id, resolve_name
 from tui.headless.plan import USAGE_ERROR
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
@@ -49,6 +49,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     finally:
         await _remove(copy)
         await session.close()
+        warn_of_unread_input(args)
 
 
 async def _confirmed(copy: OneOff, changer: Changer, args: Arguments, production: bool) -> bool:
