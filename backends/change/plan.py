@@ -21,7 +21,7 @@ from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.prediction import predicted
-from backends.change.request import Request, redacted_line, render
+from backends.change.request import Request, knowing, redacted_line, render
 from backends.change.service.logins import with_matching_logins
 from backends.change.spec import Spec
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
@@ -29,6 +29,7 @@ from backends.change.verb import CheckContext
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
 from backends.model.routes import SubnetRoute
+from backends.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
 
 
 class ConfirmationLevel(IntEnum):
@@ -147,10 +148,12 @@ class Plan(PlanSummary):
 
         Empty if the plan was made from cached data alone, without contacting the engine.
         """
-        if self.compiled is None or (stack := self.compiled.stack) is None:
-            return self.compiled.steps if self.compiled is not None else ()
-        steps = (*self.compiled.steps, *self.compiled.housekeeping)
-        return tuple(replace(step, body=stack.masked(step.body)) for step in steps)
+        if self.compiled is None:
+            return ()
+        stack = self.compiled.stack
+        steps = (*self.compiled.steps, *(self.compiled.housekeeping if stack else ()))
+        secrets = self.request.known_secrets | (stack.secrets if stack else NO_SECRETS)
+        return tuple(replace(step, body=masked(step.body, secrets)) for step in steps)
 
     @property
     def requests(self) -> list[dict[str, Json]]:
@@ -223,6 +226,8 @@ def preview(
         for before, after in pairs or [(None, None)]
         for finding in check(request, snapshot, before=before, after=after, env=env)
     ]
+    named = (service for service in snapshot.services.values() if service.name in request.subjects)
+    request = knowing(request, secrets_of(*([spec for pair in pairs for spec in pair] or named)))
     description = verb.plan(request, snapshot, compiled)
     undo = verb.undo(request, compiled, snapshot) if compiled is not None and compiled.writes else Undo()
     if undo.request is not None and description.quorum is not None and not description.quorum.after.has_quorum:
@@ -231,6 +236,8 @@ def preview(
     undo = _limit_undo(undo, effects)
     if undo.request is not None and request.node:
         undo = replace(undo, request=replace(undo.request, node=request.node))
+    if undo.request is not None:
+        undo = replace(undo, request=knowing(undo.request, request.known_secrets))
     undo_command = redacted_line(undo.request) if undo.request is not None else ""
     facts = list(description.facts)
     if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
@@ -319,3 +326,5 @@ def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
     for name, value, flag in (*values, ("args", " ".join(request.arguments), None)):
         if has_redacted_secret(value, flag, request.options.text("entrypoint")):
             yield Diagnostic("Sensitive values are not saved: replace *** with the value.", name, Severity.ERROR)
+        elif HIDDEN in value and f"{HIDDEN}*" not in value and (flag is None or flag.name != "text"):
+            yield Diagnostic("*** is sent as it is. If it hides a secret, enter the value.", name, Severity.WARNING)

@@ -21,7 +21,7 @@ from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack_change import StackChange
 from backends.errors import ApiError, BackendError, BadResponse, NotFound
-from backends.redaction import redacted_body
+from backends.redaction import redacted
 
 
 class Lookup(Protocol):
@@ -110,7 +110,7 @@ class ApiCall:
         Secrets and the content of configs are left out of the body. Any call other than a GET also has ``effects``: the
         changes that it is predicted to cause.
         """
-        call: dict[str, Json] = {"method": self.method, "path": self.path, "body": redacted_body(self.body)}
+        call: dict[str, Json] = {"method": self.method, "path": self.path, "body": redacted(self.body)}
         call |= {"waits_for": list(self.waits_for)} if self.waits_for else {}
         return call if self.reads else call | {"effects": [effect.as_json() for effect in self.effects]}
 

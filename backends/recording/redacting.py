@@ -55,8 +55,8 @@ class Redactor:
         self._arguments = lru_cache(_CACHED)(_arguments)
         self._secret_fields: Callable[[type], tuple[str, ...]] = cache(_secret_fields)
         self._services: Mapping[str, Service] = {}
-        self._known: dict[str, tuple[int, SecretValues, SecretValues]] = {}
-        """By service ID: its version, the secrets of that version, and those together with the previous ones."""
+        self._known: dict[str, tuple[Service, SecretValues, SecretValues]] = {}
+        """By service ID: the service, its secrets, and those together with the previous ones."""
 
     def __call__(self, value: T) -> T:
         return cast("T", self._walk(masked(value, self.secrets(value))))
@@ -67,10 +67,10 @@ class Redactor:
             return
         self._services = services
         for id, service in services.items():
-            version, old, both = self._known.get(id, (None, NO_SECRETS, NO_SECRETS))
-            if version != service.version:
+            seen, old, both = self._known.get(id, (None, NO_SECRETS, NO_SECRETS))
+            if seen is not service and seen != service:
                 new = secrets_of(service)
-                self._known[id] = service.version, new, both if new == old else new | old
+                self._known[id] = service, new, both if new == old else new | old
         if len(self._known) > len(services) + _MAX_REMOVED:
             for id in [id for id in self._known if id not in services][: -_MAX_REMOVED // 2]:
                 del self._known[id]

@@ -22,7 +22,7 @@ _FINGERPRINTED = 64
 _MIN_WITHIN_WORD = 8
 #: Values that would match by chance: short ones, numbers, durations, paths, variables, switches and product names.
 _COMMON = re.compile(
-    r".{0,3}|\d{1,5}[a-z]{0,2}|\W++|-----[^\n]*-----|(?-i:(?>(?:/[a-z_.-]++\d?)+)/?|\$\{?[A-Z_]++\}?)|/run/secrets/.*"
+    r".{0,3}|\d{1,5}[a-z]{0,2}|\W++|-----[A-Z ]++-*+|(?-i:(?>(?:/[a-z_.-]++\d?)+)/?|\$\{?[A-Z_]++\}?)|/run/secrets/.*"
     r"|true|false|none|null|(?:en|dis)abled?|required?|optional|default|auto|always|never|strict|basic|bearer|trust"
     r"|file|local(?:host)?|https?|admin|root|user|guest|test|example|pass(?:word)?|secret|token|cookie|database"
     r"|postgres(?:ql)?|pgsql|mysql|mariadb|sqlite|mongo(?:db)?|redis|rabbitmq|docker|ldap|oidc|oauth2?",
@@ -155,6 +155,8 @@ def _secrets_in(text: str, shown: str) -> Iterator[str]:
             yield secret
             if login := re.fullmatch(r"(?:[\w.@-]++:(?!//)|(?:Basic|Token) )(\S++)", secret):
                 yield login[1]
+            elif (word := re.match(r"[^\s;&,]++(?=.)", secret)) and not word[0].isalpha() and "=" not in word[0][:-2]:
+                yield word[0]  # in ``'PGPASSWORD=x psql'``, the patterns cannot tell where the secret ends
 
 
 def _spellings(secrets: Iterable[str]) -> tuple[str, ...]:

@@ -329,3 +329,48 @@ async def test_non_utf8_name_round_trips(bench: Bench, tmp_path: Path) -> None:
     await bench.cp(str(tmp_path / name), "copy-box:/tmp")
     await bench.cp(f"copy-box:/tmp/{name}", str(tmp_path / "back"))
     assert (tmp_path / "back").read_text() == "x"
+
+
+@pytest.fixture(scope="module")
+def with_secrets(lab: Lab) -> None:
+    """Starts ``box`` and ``bare`` (without programs) on every node, each with a secret and two configs."""
+    lab.manager.run("sh", "-c", "echo '{{.Service.Name}}' >/run/copy-value")
+    lab.manager.docker("secret", "create", "copy", "/run/copy-value")
+    lab.manager.docker("config", "create", "copy", "/run/copy-value")
+    lab.manager.docker("config", "create", "--template-driver=golang", "copy-template", "/run/copy-value")
+    files = ("--secret=copy", "--config=src=copy,target=/run/a b", "--config=copy-template")
+    options = ("-d", "--no-resolve-image", "--mode=global", "--stop-grace-period=0s", *files)
+    lab.manager.docker("service", "create", "--name=box", *options, BOX, "sleep", "999")
+    lab.manager.docker("service", "create", "--name=bare", *options, DISTROLESS)
+
+
+@pytest.mark.usefixtures("with_secrets")
+async def test_secrets_and_configs(lab: Lab, bench: Bench, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    # GIVEN a connection to a manager, or only to a worker, which cannot inspect tasks
+    value, tasks = "{{.Service.Name}}\n", dict[str, Container]()
+    async with asyncio.timeout(120):
+        while not tasks.keys() >= {"box", "bare"}:
+            await asyncio.sleep(0.05)
+            tasks = {c.service_name: c for c in bench.cluster.snapshot.containers.values() if c.state == "running"}
+    box, bare = tasks["box"].id, tasks["bare"].id
+    # THEN they are copied with their content, alone or in a directory
+    await bench.cp(f"{box}:/run/secrets/copy", str(tmp_path))
+    await bench.cp(f"{box}:/run", str(tmp_path))
+    assert [(tmp_path / name).read_text() for name in ("copy", "run/secrets/copy", "run/a b")] == [value] * 3
+    assert not (tmp_path / "run/secrets/copy").stat().st_mode & 0o077
+    assert (await read_content(bench.cluster, tasks["box"], "/copy-template")).data == b"box\n"
+    # THEN they cannot be written
+    for source, target in (("copy", "/run/secrets/copy"), ("copy", "/run/secrets"), ("run/.", "/run")):
+        with pytest.raises(BackendError, match="which is read-only"):
+            await bench.cp(f"{tmp_path}/{source}", f"{box}:{target}")
+    with pytest.raises(BackendError, match="which is read-only"):
+        await read_for_editing(bench.cluster, tasks["box"], "/run/a b")
+    # THEN without programs, what cannot be read is named
+    for path in ("/run/secrets/copy", "/copy-template"):
+        with pytest.raises(BackendError, match=r"does not contain|No manager lists"):
+            await bench.cp(f"{bare}:{path}", str(tmp_path / "none"))
+    await bench.cp(f"{bare}:/run", str(tmp_path / "bare"))
+    assert "skipped: /run/secrets" in capsys.readouterr().err
+    if bench.node is lab.manager:
+        assert (tmp_path / "bare/a b").read_text() == value
+        assert not (tmp_path / "bare/secrets/copy").exists()

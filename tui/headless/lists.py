@@ -12,6 +12,8 @@ from backends.api import Interest
 from backends.cluster_api import Cluster
 from backends.model import RUNNING, Kind, Snapshot
 from backends.proxy.reading import read_static_files
+from backends.redaction import redacted
+from backends.state.secrets import service_secrets
 from backends.state.service_health import desired_tasks
 from backends.state.wording import listing
 from tui.actions.line.filter import Filter, compile_filter
@@ -152,9 +154,18 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     records = ordered(command.table, rows, ctx)
     if args.command == "nodes":
         records = [_with_route(record, ctx.access_status.get(str(record["id"]))) for record in records]
+    if args.wide and not args.json:
+        records = [_redacted(record, ctx.snapshot) for record in records]
     write(records, command.table.cli_columns, args, connection.style, ctx.now)
     plain.print_skipped(result.skipped, args.json, cluster)
     return 3 if result.skipped else 0
+
+
+def _redacted(record: Record, snapshot: Snapshot) -> Record:
+    """Redacts the free text of a wide table. JSON keeps the true values, on which scripts rely."""
+    secrets = service_secrets(snapshot.containers.get(str(record.get("id"))), snapshot)
+    shown = redacted({"Command": record.get("command"), "Labels": record.get("labels")}, secrets)
+    return {**record, "command": shown["Command"], "labels": shown["Labels"]}
 
 
 async def _read_drift(cluster: Cluster, snapshot: Snapshot) -> dict[str, StackDrift]:

@@ -20,7 +20,9 @@ _TEXTS = ("args", *_COMMANDS, "user", "hostname", "workdir")
 
 def secrets_in_flags(values: Iterable[tuple[str, Flag | None]], entrypoint: str, *more: Sample) -> SecretValues:
     """Collects the secrets among the values of a command's flags, and in ``more``."""
-    samples = [((value,), (without_secret(value, flag, entrypoint),)) for value, flag in values]
+    # CSV, as in ``--mount``, doubles its quotes.
+    texts = ((text, flag) for value, flag in values for text in dict.fromkeys((value, value.replace('""', '"'))))
+    samples = [((text,), (without_secret(text, flag, entrypoint),)) for text, flag in texts]
     return SecretValues.found_in([*samples, *more])
 
 

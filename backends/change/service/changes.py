@@ -113,10 +113,14 @@ class _Comparison:
     def redacted_fields(self) -> list[dict[Path, Any]]:
         secrets = secrets_of(*self.specs, *self.related)
         old, new = (fields(redacted(spec, secrets)) for spec in self.specs)
-        if FINGERPRINTS in new and FINGERPRINTS not in old:
-            # Nothing identifies the old secrets, so drop the old value of each field that now has one.
-            old = {path: text for path, text in old.items() if HIDDEN in str(text) or HIDDEN not in str(new.get(path))}
-        return [old, new]
+        return [_without_unidentified(old, new), _without_unidentified(new, old)]
+
+
+def _without_unidentified(spec: dict[Path, Any], other: dict[Path, Any]) -> dict[Path, Any]:
+    """If only ``other`` has fingerprints, drops each field of ``spec`` in which ``other`` alone hides a secret."""
+    if FINGERPRINTS in spec or FINGERPRINTS not in other:
+        return spec
+    return {path: value for path, value in spec.items() if HIDDEN in str(value) or HIDDEN not in str(other.get(path))}
 
 
 @dataclass(frozen=True, slots=True)

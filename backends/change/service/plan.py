@@ -19,6 +19,7 @@ from backends.change.effects import Action
 from backends.change.names import find_service, found
 from backends.change.plan_summary import Effect, PlanSummary, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
+from backends.change.request import secrets_in
 from backends.change.service.changes import changed_values, changes, path_label, reordered_values, strongest_effect
 from backends.change.service.check import checked_service
 from backends.change.service.compile import new_spec
@@ -197,8 +198,9 @@ def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot:
     if "image" in options:
         image = options.text("image")
         details.append(f"image {image_change(service.image, image) if service is not None else image}")
+    secrets = secrets_in(request)
     details += [
-        f"{n} {without_secret(text, request.flags[n], entrypoint)}".strip()
+        f"{n} {without_secret(text, request.flags[n], entrypoint, secrets)}".strip()
         for n, texts in options.items
         for text in texts
         if n not in _NOT_LISTED

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from backends.change.effects import Action
-from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
+from backends.change.plan_summary import ChangedValue, DeployAction, Effect, PlanSummary, ServiceChange, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, RequestSequence, SingleTargetRequest
-from backends.change.service.changes import FieldChange, changed_values, changes, reordered_values
+from backends.change.service.changes import FINGERPRINTS, changed_values, changes, reordered_values
 from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
 from backends.change.service.plan import task_count
@@ -145,8 +144,11 @@ def _outcomes(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compil
 
 def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceChange:
     before, after = as_object(target.before), as_object(target.after)
-    masked = (_masked(change, compiled.stack) for change in changes(before, after))
-    values = changed_values(masked, network_names(snapshot), target.manual_changes)
+    changed = changes(before, after)
+    values = changed_values(changed, network_names(snapshot), target.manual_changes)
+    if not values and any(change.path == FINGERPRINTS for change in changed):
+        label = f"label {FINGERPRINTS[1]}"
+        values = (ChangedValue(label, "", HIDDEN, Effect.NONE, f"{label} records which values to hide."),)
     values += reordered_values(before, after)
     counts = task_counts(compiled.effects, target.name)
     summary = task_summary(counts) or (
@@ -155,21 +157,6 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     if service is not None and service.is_job:
         summary = f"runs again: {summary}"
     return ServiceChange(target.name, DeployAction.CHANGED, summary, counts.total() - counts[Action.START], values)
-
-
-def _masked(change: FieldChange, stack: StackChange | None) -> FieldChange:
-    """Redacts passwords and other secret values in a changed service setting, before it is shown in a preview.
-
-    If the new value contains a secret, the old value is hidden entirely. The old value may contain an earlier secret
-    that dnet-tui would not recognize.
-    """
-    if stack is None:
-        return change
-    before, after = (stack.masked(value, change.path) for value in (change.before, change.after))
-    if after != change.after and isinstance(before, str | list):
-        name = f"{change.path[-1]}=" if "Env" in change.path else ""
-        before = [HIDDEN] if isinstance(before, list) else f"{name}{HIDDEN}"
-    return replace(change, before=before, after=after)
 
 
 def _name(step: ApiCall) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import cast
 
 import pytest
@@ -195,3 +196,33 @@ async def test_missing_exit_code_means_lost_connection() -> None:
     # WHEN it is run THEN the error names the connection, and warns that the command may still be running
     with pytest.raises(Disconnected, match=r"The connection to web\.1 on mgr was lost: x may still be running there"):
         await exec.run(ConnectedCluster(Swarm({"web.1": Cut(b"half")}).cluster), exec_args())
+
+
+@pytest.mark.parametrize(
+    ("source", "warns"), [("file", True), ("pipe", True), ("loop", False), ("empty pipe", False), ("null", False)]
+)
+async def test_input_without_i_is_mentioned_and_left_unread(
+    source: str, warns: bool, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    # GIVEN redirected input; a ``while read`` loop has taken its first line
+    rest = b"" if source in ("empty pipe", "null") else b"two\n"
+    if "pipe" in source:
+        stdin, writer = os.pipe()
+        os.write(writer, rest)
+        os.close(writer)
+    else:
+        taken = b"one\n" * (source == "loop")
+        (tmp_path / "input").write_bytes(taken + rest)
+        stdin = os.open(os.devnull if source == "null" else tmp_path / "input", os.O_RDONLY)
+        os.read(stdin, len(taken))
+    original = os.dup(0)
+    os.dup2(stdin, 0)
+    try:
+        # WHEN a command runs without -i
+        code = await exec.run(ConnectedCluster(Swarm({"web.1": StubSession()}).cluster), exec_args())
+        # THEN
+        assert (code, os.read(0, 99), "add -i" in capfd.readouterr().err) == (0, rest, warns)
+    finally:
+        os.dup2(original, 0)
+        os.close(original)
+        os.close(stdin)

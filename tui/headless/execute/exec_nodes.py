@@ -13,6 +13,7 @@ from backends.exec_results import AT_ONCE, ExecResult
 from backends.model import Kind, Node, Snapshot
 from tui.headless.arguments import Arguments
 from tui.headless.execute import exec_all
+from tui.headless.execute.exec import warn_of_unread_input
 from tui.headless.find_container import node_id
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
@@ -48,6 +49,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     outcomes, stopped = await exec_all.gather_results(tasks, fallbacks)
     results = [outcome for outcome in outcomes if isinstance(outcome, ExecResult)]
     missing = [outcome for outcome in outcomes if isinstance(outcome, SkippedNode)]
+    warn_of_unread_input(args)
     return exec_all.report(results, missing, args, connection, stopped=stopped)
 
 

@@ -144,6 +144,9 @@ async def test_a_secret_variable_is_masked_wherever_it_is_used(shop):
         plan = await shop.send()
         assert "hunter" not in f"{plan.lines} {plan.services} {plan.variables} {plan.steps}"
     assert plan.services[0].values[0].after == "check ***"
+    assert not (await shop.plan()).compiled.writes
+    state, rollback = await shop.state(), await shop.send("dnet-tui rollback s 1")
+    assert "hunter" not in f"{state.changes_of(state.newest)} {rollback.lines} {rollback.requests}"
     assert "hunter" not in shop.harness.path.read_text()
 
 
