@@ -200,14 +200,16 @@ async def test_partial_deploy_reports_completed_steps(tmp_path: Path) -> None:
         }
 
 
-async def test_unchanged_deploy_does_not_warn_about_the_registry(tmp_path: Path) -> None:
+async def test_unchanged_deploy_warns_about_the_nodes_but_not_the_digest(tmp_path: Path) -> None:
     async with _project(tmp_path) as project:
         await project.done(await project.planned("", "version: '3.8'\nservices:\n  app: {image: nosuch/app:1}\n"))
         update = await project.planned("", "version: '3.8'\nservices:\n  app: {image: nosuch/app:2}\n")
         assert "could not be accessed on a registry" in update.plan.footnotes[0]
         await project.done(update)
         again = await project.planned()
-        assert (again.changes, again.plan.all_warnings) == (False, ())
+        assert not again.changes
+        assert "to record a digest" not in " ".join(again.plan.all_warnings)
+        assert "the image is not on manager-1" in again.plan.all_warnings[0]
 
 
 async def test_registry_credentials_are_sent_to_a_failing_service(tmp_path: Path) -> None:
