@@ -52,6 +52,8 @@ class Action(StrEnum):
     """A task leaves its node, and the data in its local volume or bind mount stays behind on that node."""
     UNMOUNT = "unmount"
     """A service no longer mounts a named volume that it had mounted read-write."""
+    EXPOSE = "expose"
+    """A port that the Compose file binds to a loopback address is opened to the network."""
     STALL = "stall"
     """A start-first update is blocked because no node can run its new tasks."""
     KEEP = "keep"

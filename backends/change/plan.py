@@ -23,6 +23,7 @@ from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.prediction import predicted
 from backends.change.request import Request, knowing, redacted_line, render
 from backends.change.service.logins import with_matching_logins
+from backends.change.service.missing_placement import with_placements
 from backends.change.spec import Spec
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext
@@ -151,7 +152,8 @@ class Plan(PlanSummary):
         if self.compiled is None:
             return ()
         stack = self.compiled.stack
-        steps = (*self.compiled.steps, *(self.compiled.housekeeping if stack else ()))
+        calls = (call for step in self.compiled.steps for call in (step.preparation, step) if call)
+        steps = (*calls, *(self.compiled.housekeeping if stack else ()))
         secrets = self.request.known_secrets | (stack.secrets if stack else NO_SECRETS)
         return tuple(replace(step, body=masked(step.body, secrets)) for step in steps)
 
@@ -203,6 +205,7 @@ async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironm
     ``compiled`` holds the command's API calls. The engine is queried to predict what those calls would do. Raises
     ``BackendError`` if a query fails.
     """
+    compiled = await with_placements(compiled, inspector)
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
     return preview(compiled.request, inspector.snapshot, compiled, env=env)
 

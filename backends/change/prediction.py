@@ -18,7 +18,9 @@ from backends.change.predict.existing_data import with_missed_data
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import checked_service
 from backends.change.service.defaults import normalized
+from backends.change.service.requests import is_rollback
 from backends.change.spec import Spec, as_object, nested
+from backends.change.stack.loopback import exposed
 from backends.change.stack.requests import StackRemove
 from backends.change.steps import ApiCall, Compiled, filters, pulled_reference, query, segment
 from backends.model import Key, Kind, Network, Node, Service
@@ -75,6 +77,7 @@ class _Predictor:
     def __init__(self, compiled: Compiled, inspector: Inspector) -> None:
         self._inspector, self._snapshot = inspector, inspector.snapshot
         self._request, self._steps = compiled.request, compiled.steps
+        self._loopback = compiled.loopback
         self._before = {target.id: as_object(target.before) for target in compiled.targets}
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
@@ -126,6 +129,7 @@ class _Predictor:
         match collection if act in _WRITE_ACTIONS.get(collection, ()) else "":
             case "services":
                 effects = await self._service(act, name, params, body)
+                effects += exposed(self._loopback, self._before.get(name, {}), body)
             case "containers":
                 effects = await self._container(act, name, params, step)
             case "nodes":
@@ -208,7 +212,7 @@ class _Predictor:
             effects.insert(0, PredictedEffect(Action.CHANGE, "service", old.name, old.id, fields=fields))
         if not rollback and previous and old.update is not None and old.update.state == "paused":
             effects.append(PredictedEffect(Action.REMOVE, "previous spec", old.name, old.id, recoverable=True))
-        if rollback and old.is_rolled_back:
+        if (rollback or is_rollback(self._request)) and old.is_rolled_back:
             effects.append(PredictedEffect(Action.REVERT, "service", old.name, old.id))
         return effects
 

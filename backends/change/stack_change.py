@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from backends.change.cli.flag_error import FilePosition
 from backends.redaction import NO_SECRETS, SecretValues
@@ -16,6 +17,16 @@ DependsOn = Mapping[str, Mapping[str, str]]
 
 Services have their swarm names, as in ``{"shop_web": {"shop_db": "service_healthy"}}``.
 """
+
+
+class ServicePort(NamedTuple):
+    """Identifies a published port, both in a Compose file and in a service spec."""
+
+    service: str
+    published: str
+    """Empty if Swarm chooses the port."""
+    target: str
+    protocol: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.effects import PredictedEffect
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, as_object, nested
-from backends.change.stack_change import StackChange
+from backends.change.stack_change import ServicePort, StackChange
 from backends.errors import ApiError, BackendError, BadResponse, NotFound
 from backends.redaction import redacted
 
@@ -79,6 +79,8 @@ class ApiCall:
     """The predicted effects of this request on the cluster."""
     waits_for: tuple[str, ...] = ()
     """Names of the services of the same stack that must be ready before this request is sent."""
+    preparation: ApiCall | None = None
+    """An update of the same service that is sent first. It changes the stored spec, but not what the spec means."""
 
     @property
     def parsed(self) -> ParsedPath:
@@ -153,6 +155,9 @@ class SpecChange:
         """The API path for inspecting the updated object, such as ``/nodes/ID``."""
         return f"{self.base_path}{query(insertDefaults='false') if self.kind == 'service' else ''}"
 
+    def update_path(self, **params: str) -> str:
+        return f"{self.base_path}/update{query(**params)}"
+
     def result_of(self, write: ApiCall) -> Json:
         """Returns the spec that the engine will store after an update. ``write`` is the update's API request.
 
@@ -188,6 +193,10 @@ class Compiled:
 
     The content of a revision is only filled in when its request is sent.
     """
+    loopback: frozenset[ServicePort] = frozenset()
+    """The ports that the Compose file binds to a loopback address."""
+    superseded: tuple[str, ...] = ()
+    """The secrets and configs in the Compose file that another stack has rotated since, such as ``secret token``."""
     unresolved: Mapping[str, BackendError] = field(default_factory=dict, compare=False)
     """The error for each image whose registry lookup failed."""
     unverified: tuple[str, ...] = ()
@@ -200,7 +209,7 @@ class Compiled:
 
         Returns ``None`` if the request is not an update.
         """
-        return next((target for target in self.targets if write.path.startswith(f"{target.base_path}/update")), None)
+        return next((target for target in self.targets if write.path.startswith(target.update_path())), None)
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
@@ -253,6 +262,8 @@ class Recorder:
         self.housekeeping: list[ApiCall] = []
         self.unresolved: dict[str, BackendError] = {}
         self.unverified: list[str] = []
+        self.loopback: frozenset[ServicePort] = frozenset()
+        self.superseded: list[str] = []
         self._targets: list[SpecChange] = []
 
     def compiled(self, request: Request) -> Compiled:
@@ -267,6 +278,8 @@ class Recorder:
             ignored,
             self.stack,
             housekeeping,
+            self.loopback,
+            tuple(self.superseded),
             self.unresolved,
             tuple(self.unverified),
         )
@@ -362,7 +375,7 @@ class Recorder:
         target = SpecChange(
             kind, id, name, version, inspected.get("Spec") or {}, after, manual_changes, inspected.get("PreviousSpec")
         )
-        self.write("POST", f"{target.base_path}/update{query(version=str(version), **(params or {}))}", after, headers)
+        self.write("POST", target.update_path(version=str(version), **(params or {})), after, headers)
         self._targets.append(target)
 
     async def validate_update(self, kind: str, id: str, after: Spec) -> str:

@@ -82,6 +82,7 @@ async def load_project(
         capped(warnings),
         inactive,
         mask.secrets,
+        is_named_after_folder=not name and not written.places("name"),
     )
 
 

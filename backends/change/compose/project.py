@@ -39,6 +39,7 @@ class LoadedProject:
     """Names of the services whose profiles are not active."""
     secrets: SecretValues = NO_SECRETS
     """The values of the project's secret variables."""
+    is_named_after_folder: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,7 @@ from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.compose.load import load_project
 from backends.change.compose.project import LoadedProject
 from backends.change.compose.translate import translate, without_dots
+from backends.change.deploy.other_project import other_project_warnings
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.deploy.rotation import Rotation
 from backends.change.spec import as_object
@@ -22,6 +23,7 @@ from backends.change.stack.compile import intercept, record_writes
 from backends.change.stack.compose_file import locate_cli_error
 from backends.change.stack.fingerprints import add_fingerprints
 from backends.change.stack.history import plan_revision
+from backends.change.stack.loopback import loopback_ports
 from backends.change.stack.order import COMPLETED, HEALTHY, in_dependency_order
 from backends.change.stack.revisions import list_objects, read_revisions, read_stack
 from backends.change.steps import Recorder
@@ -76,6 +78,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
         names = [f"{effect.kind} {effect.name}" for step in old for effect in step.effects]
         facts.append(("removes", f"{listing(names, len(names))}, which no service or saved revision uses"))
     recorder.warnings += project.warnings
+    recorder.loopback = loopback_ports(request.name, {without_dots(name): each for name, each in services.items()})
     notes = (*project.notes, *file.notes)
 
     def locate_key(service: str, *keys: str | int) -> FilePosition | None:
@@ -85,7 +88,11 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     recorder.stack = replace(
         recorder.stack,
         facts=tuple(facts),
-        cautions=(*rotation.cautions, *(f"{note.text}." for note in notes if note.serious)),
+        cautions=(
+            *other_project_warnings(project, state),
+            *rotation.cautions,
+            *(f"{note.text}." for note in notes if note.serious),
+        ),
         notes=tuple(note for note in notes if not note.serious),
         variables=project.variables,
         locate=locate_key,

@@ -37,6 +37,7 @@ from backends.change.run.unfinished import (
     abandoned,
     folder_of,
 )
+from backends.change.service.requests import is_rollback
 from backends.change.spec import Spec, nested
 from backends.change.stack.lock import remove_dead_locks
 from backends.change.stack.requests import StackDeploy
@@ -275,7 +276,7 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
                     "or the service changed after the interruption. Set the environment variables as they were, "
                     "or discard the interrupted change and deploy again"
                 )
-        elif "rollback" in write.parsed.params:
+        elif is_rollback(prepared.plan.request):
             current = await _inspect(changer, step, step.id) or {}
             if recovery.undo:
                 same = digest(current.get("PreviousSpec")) == step.before

@@ -21,7 +21,7 @@ from backends.change.run.watch import is_watched
 from backends.change.service.changes import merge
 from backends.change.service.logins import registry_in, with_matching_login
 from backends.change.spec import as_object, nested
-from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult, query
+from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult
 from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, Conflict, NotFound, ReadOnly
 from backends.quoting import command_line
@@ -202,7 +202,13 @@ class _Sender:
         for number, step in enumerate(self._compiled.writes):
             if self._before_write and (reason := await self._before_write(step, self._outcome(OutcomeState.DONE, ""))):
                 return self._outcome(OutcomeState.REFUSED, reason)
-            ended = await self._observed(number, self._with_new_ids(step), self._compiled.target_of(step))
+            target = self._compiled.target_of(step)
+            if step.preparation is not None and target is not None:
+                if failed := await self._prepare(step.preparation, target):
+                    return failed
+                # The version is now stale. ``_on_version_conflict`` renews it, unless someone else changed the spec.
+                step, target = replace(step, preparation=None), replace(target, before=step.preparation.body)
+            ended = await self._observed(number, self._with_new_ids(step), target)
             if ended is not None:
                 return ended
             if step.id_file:
@@ -210,6 +216,16 @@ class _Sender:
         if self._errors:
             return self._refusal(self._errors[0])
         return self._outcome(OutcomeState.DONE, self._done_message)
+
+    async def _prepare(self, step: ApiCall, target: SpecChange) -> Outcome | None:
+        """Sends an ``ApiCall.preparation``. Returns the command's final result if that fails."""
+        compiled = Compiled(self._request, (step,), targets=(replace(target, after=step.body),))
+        outcome = await send(compiled, self._engine, reconnect=self._reconnect, clock=self._clock)
+        if outcome.state is OutcomeState.DONE:
+            return None
+        state = OutcomeState.REFUSED if outcome.state is OutcomeState.UNKNOWN else outcome.state
+        message = f"{self._so_far()}The update of {target.name} could not be prepared: {outcome.message}"
+        return self._outcome(state, message, error=outcome.error, hint="Run it again.")
 
     async def _observed(self, number: int, step: ApiCall, target: SpecChange | None) -> Outcome | None:
         if self._observer is None:
@@ -355,18 +371,20 @@ class _Sender:
         theirs = current.get("Spec")
         if theirs == target.result_of(step) != target.before:
             return None
-        merged = merge(as_object(target.before), as_object(target.after), as_object(theirs))
+        merged = merge(as_object(target.before), as_object(step.body), as_object(theirs))
         params = {**step.parsed.params, "version": str(version)}
-        fresh = replace(step, path=f"{target.base_path}/update{query(**params)}", body=merged)
+        fresh = replace(step, path=target.update_path(**params), body=merged)
         renewed = replace(
             target, version=version, before=as_object(theirs), after=merged, previous=current.get("PreviousSpec")
         )
         is_same_registry = registry_in(merged) == registry_in(target.after)
         fresh = with_matching_login(fresh if is_same_registry else replace(fresh, headers={}), renewed)
-        if as_object(target.before) == as_object(theirs):  # a rollout also bumps the version
+        takes_old_login = params.get("registryAuthFrom") == "previous-spec"
+        restores_other = "rollback" in params and renewed.previous != target.previous
+        if as_object(target.before) == as_object(theirs) and not restores_other:  # a rollout also bumps the version
             return fresh, renewed
         message = f"{target.name or target.kind} was changed by someone else in the meantime."
-        if len(self._compiled.writes) > 1:
+        if len(self._compiled.writes) > 1 or takes_old_login:
             done = f"{len(self._done)} of {len(self._compiled.writes)} done, then stopped: " if self._done else ""
             hint = "Run it again: the plan shows what remains and what would be lost."
             return self._outcome(OutcomeState.CONFLICT, f"{done}{message}", hint=hint)

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
 from backends.change.deploy.requests import WAIT_TIMEOUT, ComposeDeploy, StackRollback
@@ -24,6 +26,7 @@ from backends.change.service.convergence import Convergence, ConvergenceState, W
 from backends.change.spec import as_object, nested, replicas
 from backends.change.stack import history
 from backends.change.stack.lock import StackLock
+from backends.change.stack.remains import read_remains
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import RevisionStatus, differences, read_revisions, read_stack
 from backends.change.stack_change import StackChange
@@ -37,6 +40,8 @@ from backends.state.wording import duration, listing
 #: Timeout in seconds for saving a revision after a change has been cancelled.
 _EXIT_TIMEOUT = 3.0
 _FORBIDDEN = 403
+#: Seconds that a removal may take beyond the stop grace period of its tasks, and seconds between checks.
+_REMOVAL_MARGIN, _REMOVAL_POLL = 60.0, 1.0
 
 
 @dataclass
@@ -125,6 +130,8 @@ class StackRun:
                 return f"{failure.rstrip('.')}. The remaining services were not changed: {listing(skipped, 6)}."
         self._ready |= names
         try:
+            if not self._has_sent and (failure := await self._wait_for_removal()):
+                return failure
             await self._lock.confirm()
             if self.change.baseline and not self._has_sent:
                 await history.record_baseline(self.engine, self.change, after_crash=self._lock.was_abandoned)
@@ -133,13 +140,41 @@ class StackRun:
         self._has_sent = True
         return ""
 
+    async def _wait_for_removal(self) -> str:
+        """Waits until an earlier removal of the stack has finished. Raises ``BackendError``.
+
+        Returns an error message if a removed network stays on the manager, which then cannot create it, else ``""``.
+        """
+        read = partial(read_remains, self.engine, self.change.name, self.prepared.compiled.writes)
+        remains, started, last_text = await read(), self.clock.monotonic(), ""
+        if not remains.text:
+            return ""
+        limit = min(remains.grace + _REMOVAL_MARGIN, self._wait_limit or math.inf)
+        while remains.text and self.clock.monotonic() - started < limit:
+            if remains.text != last_text:
+                self.on_progress(f"waiting for {remains.text} to go")
+            await self.clock.sleep(_REMOVAL_POLL)
+            last_text, remains = remains.text, await read()
+        if remains.networks:
+            return (
+                f"The removed network {listing(remains.networks)} is still on the manager after {duration(limit)}; "
+                "nothing was sent. Stop the containers that docker network inspect lists there, then deploy again."
+            )
+        self._waited += self.clock.monotonic() - started
+        return ""
+
+    @property
+    def _wait_limit(self) -> float:
+        """The value of ``--wait-timeout`` in seconds; 0 is unlimited."""
+        return float(self.prepared.plan.request.value("wait-timeout", WAIT_TIMEOUT)) / 1e9
+
     async def _wait(self, goals: tuple[Watch, ...], dependent: str) -> str:
         """Waits until the dependencies of a service are ready.
 
         ``goals`` has one entry per dependency. ``dependent`` is the name of the waiting service, for progress messages.
         Returns an error message if a dependency fails or the wait times out, else ``""``.
         """
-        limit = self.prepared.plan.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9
+        limit = self._wait_limit
         waiting, last_text = [goal.name for goal in goals], ""
         async with contextlib.aclosing(
             watch_all(goals, self.cluster, clock=self.clock, limit=limit or None)

@@ -24,7 +24,14 @@ from backends.change.service.changes import changed_values, changes, path_label,
 from backends.change.service.check import checked_service
 from backends.change.service.compile import new_spec
 from backends.change.service.edit import SENDING, as_create, network_names, update_of
-from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
+from backends.change.service.requests import (
+    ServiceCreate,
+    ServiceRemove,
+    ServiceRollback,
+    ServiceScale,
+    ServiceUpdate,
+    is_rollback,
+)
 from backends.change.spec import as_object, replicas
 from backends.change.steps import Compiled
 from backends.model import Mode, RolloutConfig, Service, Snapshot
@@ -120,7 +127,7 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
         target = next(target for target in compiled.targets if service.name in (target.name, name))
         if strongest_effect(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
             unfinished = service.update is not None and not service.update.state.endswith("completed")
-            lines += ["Its unfinished update continues."] if unfinished and not _rolls_back(compiled) else []
+            lines += ["Its unfinished update continues."] if unfinished and not is_rollback(compiled.request) else []
     leaving = [e for e in compiled.effects if e.action in (Action.MOVE, Action.EVICT) and e.owner == service.name]
     if moved := [effect for effect in leaving if effect.certain and not effect.note]:
         nodes = listing(sorted({effect.node for effect in moved}))
@@ -135,10 +142,6 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
     if not lines and not counts[Action.STOP] and may_stop(compiled.effects, service.name):
         lines.append(f"Tasks of {name} may restart.")
     return lines
-
-
-def _rolls_back(compiled: Compiled) -> bool:
-    return any("rollback=previous" in step.path for step in compiled.writes)
 
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:

@@ -65,15 +65,21 @@ def _long_number(key: str, text: str) -> int:
 
 
 def _short(value: str) -> list[Spec]:
-    address, protocol, (first, last), hosts = short_port(value)
+    address, ports = addressed_ports(value)
     if address:
         raise BadValue("hostip is not supported")
+    return ports
+
+
+def addressed_ports(value: str) -> tuple[str, list[Spec]]:
+    """Parses the short syntax of a port into (address, entries for a service's ``Ports``). Raises ``BadValue``."""
+    address, protocol, (first, last), hosts = short_port(value)
     host_first, host_last = hosts or (0, 0)
     ports = []
     for i in range(max(last - first, host_last - host_first) + 1):
         port = {"Protocol": protocol, "TargetPort": min(first + i, last), "PublishedPort": hosts and host_first + i}
         ports.append({key: value for key, value in port.items() if value} | {"PublishMode": "ingress"})
-    return ports
+    return address, ports
 
 
 def short_port(value: str) -> tuple[str, str, tuple[int, int], tuple[int, int] | None]:

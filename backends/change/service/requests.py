@@ -27,6 +27,13 @@ class ServiceRollback(SingleTargetRequest):
     flags = FlagTable((DETACH, QUIET))
 
 
+def is_rollback(request: Request) -> bool:
+    """Returns whether a command restores a service's previous spec."""
+    return isinstance(request, ServiceRollback) or (
+        isinstance(request, ServiceUpdate) and request.options.flag("rollback")
+    )
+
+
 class ServiceRemove(MultiTargetRequest):
     syntax = "service rm SERVICE [SERVICE...]"
 

@@ -33,9 +33,12 @@ from backends.change.stack.history import declared_by, plan_revision
 from backends.change.stack.intercept import CliRequest, docker_cli, run_docker
 from backends.change.stack.last_deploy import LastDeploy, deploy_record, load_deploy, save_deploy
 from backends.change.stack.limits import check_referenced_files, checked_file
+from backends.change.stack.loopback import loopback_ports, written_ports
 from backends.change.stack.reconcile import reconciled_spec
+from backends.change.stack.remains import is_removed, read_remains
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import StackState, read_revisions, read_stack
+from backends.change.stack.shared_versions import warn_of_old_versions
 from backends.change.stack.stopping import is_job
 from backends.change.stack.validity import violations
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, query, segment
@@ -83,7 +86,8 @@ class CliResponder:
         self._networks: dict[str, Spec] = {}
         self.kept_networks: dict[str, list[str]] = {}
         """Maps the name of each existing stack network to its differences from the compose file."""
-        self._kept: set[str] = set()
+        self.kept: dict[str, str] = {}
+        """The IDs of the services that ``keep`` protects, by name."""
         self._responses: dict[str, Any] = {}
         self._digests: dict[str, asyncio.Task[Spec | None]] = {}
         self._registry_slots = asyncio.Semaphore(_CONCURRENCY)
@@ -115,13 +119,15 @@ class CliResponder:
 
         ``names`` lists the services to protect. They are also left out of the "Not in the file" warning.
         """
-        self._kept = {id for id, service in self.services.items() if service["Spec"]["Name"] in names}
-        self.writes = [call for call in self.writes if call.path.removeprefix("/services/") not in self._kept]
+        self.kept = {name: id for id, service in self.services.items() if (name := service["Spec"]["Name"]) in names}
+        self.writes = [call for call in self.writes if call.path.removeprefix("/services/") not in self.kept.values()]
 
     @property
     def not_in_file(self) -> list[str]:
         """Names of the stack's services that the deploy neither updates nor removes."""
-        known = self._kept | {call.path.split("/")[2] for call in self.writes if call.path.startswith("/services/")}
+        known = {*self.kept.values()} | {
+            call.path.split("/")[2] for call in self.writes if call.path.startswith("/services/")
+        }
         return sorted(service["Spec"]["Name"] for id, service in self.services.items() if id not in known)
 
     async def __call__(self, call: CliRequest) -> Json:
@@ -137,7 +143,7 @@ class CliResponder:
                 self.services |= {item["ID"]: item for item in response or ()}
             if path == "/networks" and STACK_LABEL in call.path:
                 # The CLI skips existing networks. Hiding them makes it send the file's definition of each.
-                self._networks |= {network["Name"]: network for network in response or ()}
+                self._networks |= {network["Name"]: network for network in response or () if not is_removed(network)}
                 return []
             if path.strip("/") in self._created:
                 name_filter = dict(parse_qsl(call.path.partition("?")[2])).get("filters", "")
@@ -195,6 +201,7 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
         revisions = None
     responder = await intercept(request, recorder, env, paths, stdin, hints.error)
     recorder.warnings += hints.warnings()
+    recorder.loopback = loopback_ports(request.name, written_ports(files, env.environ))
     state = None if revisions is None else await read_stack(recorder.engine, request.name, revisions)
     await record_writes(request, responder, recorder, env, hints.error, state)
     if state is not None and any(not step.reads for step in recorder.steps):
@@ -311,7 +318,7 @@ async def record_writes(
             )
     recorded = state if state is not None and state.revisions else None
     last = LastDeploy() if recorded else load_deploy(env.state, await swarm_id(recorder), request.name)
-    listed = await recorder.list("/networks")
+    listed = [network for network in await recorder.list("/networks") if not is_removed(network)]
     networks = await _network_ids(recorder, listed, responder.writes)
     created = [call for call in responder.writes if call.path.endswith("/create")]
     _check_values(request, created, listed, recorder.api_version, locate)
@@ -371,6 +378,9 @@ async def record_writes(
             if recorded is not None and kind == "service":
                 by_hand = recorded.manual_changes(name, after)
             recorder.update(kind, existing or {}, after, name, extra_params, call.headers, by_hand)
+    await warn_of_old_versions(recorder, request.name, services.values(), [*not_in_file, *responder.kept])
+    if remains := (await read_remains(recorder.engine, request.name, recorder.steps)).text:
+        recorder.warnings.append(f"An earlier removal has not finished. The deploy first waits for {remains} to go.")
     if without_credentials:
         recorder.warnings.append(
             f"The deploy does not change {listing(without_credentials)}, "

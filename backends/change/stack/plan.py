@@ -84,6 +84,7 @@ def summary(
     return PlanSummary(
         title,
         (
+            *_exposure(compiled),
             f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise,
             f"Services: {totals}." if totals else "No service changes.",
         ),
@@ -96,8 +97,15 @@ def summary(
     )
 
 
+def _exposure(compiled: Compiled) -> Iterator[str]:
+    if ports := [f"{effect.name} of {effect.owner}" for effect in compiled.effects if effect.action is Action.EXPOSE]:
+        yield f"Opens {listing(ports, 6)} to the network: Swarm ignores the loopback address in the file."
+
+
 def deployed(request: StackDeploy, compiled: Compiled) -> str:
     """Describes the result of ``docker stack deploy``, such as ``already matches the file; nothing changes``."""
+    if compiled.superseded and not compiled.writes:
+        return f"is unchanged: it keeps the {listing(compiled.superseded)}, which another stack has rotated"
     if not compiled.ignored:
         if compiled.writes:
             return (
