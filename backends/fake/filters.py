@@ -37,6 +37,7 @@ TESTS: dict[str, dict[str, Test]] = {
     "task": {
         "id": lambda t, v: t["ID"].startswith(v),
         "desired-state": lambda t, v: t["DesiredState"] == v,
+        "label": lambda t, v: label(t["Spec"].get("ContainerSpec", {}).get("Labels"), v),
         "node": lambda t, v: t.get("NodeID") == v,
         "runtime": lambda t, v: t["Spec"].get("Runtime", "container") == v,
     },

@@ -31,7 +31,7 @@ from backends.wire import rfc3339
 FORMAT = 1
 #: Number of revisions that are kept for each stack.
 KEPT = 10
-#: Size limits of one revision, as stored and after decompression. Docker 20.10 allows 500 KiB for a config.
+#: Size limits of one revision, as stored and after decompression. Old engines allow 500 KiB for a config.
 MAX_BYTES, _MAX_EXPANDED = 400 << 10, 32 << 20
 
 

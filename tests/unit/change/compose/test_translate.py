@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -332,6 +333,14 @@ async def test_a_subpath_of_an_image_is_refused(tmp_path):
     project.model["services"]["web"]["volumes"] = [{"type": "image", "source": "b", "image": {"subpath": "c"}}]
     with pytest.raises(BadCommand, match="subpath of an image"):
         translate(project, env)
+
+
+async def test_a_config_of_600_kb_is_accepted_for_docker_20_10(tmp_path):
+    (tmp_path / "big").write_bytes(b"x" * 600_000)
+    (tmp_path / "compose.yaml").write_text("services: {web: {image: a, configs: [big]}}\nconfigs: {big: {file: big}}")
+    env = replace(environment(tmp_path), api_version="1.41")
+    file = translate(await load_project((), (), (), "shop", env), env)
+    assert len(file.contents["configs", "shop_big"]) == 600_000
 
 
 async def test_every_error_has_its_line_and_a_fix(tmp_path):
