@@ -341,7 +341,7 @@ async def test_removing_a_node_depends_on_its_state_and_role() -> None:
         # THEN each option is explained; without SSH, leaving the swarm is not offered
         await s.see("worker-1 is still up: how should it be removed?")
         await s.see("Force-remove it")
-        assert "Leave the swarm, then" not in screen_text(s.app)
+        assert "Make it leave" not in screen_text(s.app)
         await s.pilot.press("down")
         await s.see("docker node rm --force worker-1")
         await s.pilot.press("enter")

@@ -68,7 +68,7 @@ async def test_it_fills_in_and_enter_leads_to_the_evidence_and_the_replay(histor
         # WHEN an incident is opened THEN each line of its evidence can be replayed
         await pilot.press("G", "enter")
         await until(pilot, shows(app, "Kernel panic"))
-        for text in ("the kernel panicked", "7 tasks moved", "concurrent shop_web was deployed"):
+        for text in ("the kernel panicked", "7 tasks moved", "concurrent shop_web was deployed", "enter replay"):
             assert text in screen_text(app)
         await pilot.press("down", "enter")
         assert history.replays.pop() == (REBOOT.start + 14, WORKER)

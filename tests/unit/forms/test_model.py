@@ -119,11 +119,12 @@ def test_comma_separated_variables_get_a_hint() -> None:
     type_in(form, "A=1,B=2")
     # THEN a hint explains the separator, and the typed value is kept
     text = joined(field_rows(form, 90, roomy=False).lines)
-    assert "separate values with a comma and a space" in text
+    hint = "separate values with a comma and a space"
+    assert hint in text
     assert form.values["env"] == ("A=1,B=2",)
     # WHEN they are separate values THEN there is no hint
     form.set("env", ("A=1", "B=2"))
-    assert "separate two" not in joined(field_rows(form, 90, roomy=False).lines)
+    assert hint not in joined(field_rows(form, 90, roomy=False).lines)
 
 
 def test_constraint_shows_the_matching_nodes() -> None:
