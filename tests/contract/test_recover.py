@@ -7,6 +7,7 @@ import contextlib
 import json
 import stat
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -22,9 +23,15 @@ from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.recovery import RecoveryPlan, Unfinished, find_unfinished, prepare_recovery
 from backends.change.run.report import ChangeResult
+from backends.change.run.unfinished import ChangeRecord
 from backends.change.spec import nested
-from backends.model import Kind
+from backends.errors import ReadOnly
+from backends.model import EngineInfo, Kind, Snapshot
 from tests.contract.test_changer_contract import ChangerHarness, harness
+from tui.headless import do, plain, recover
+from tui.headless.arguments import Arguments
+from tui.headless.settle import ConnectedCluster
+from tui.options import UsageError
 
 __all__ = ["harness"]
 NAMES = ("one", "two")
@@ -236,3 +243,30 @@ async def test_records_of_other_clusters_and_formats_are_ignored(
         path.write_text(text)
         assert await find_unfinished(services.changer) == ([], unreadable)
         assert path.read_text() == text
+
+
+@pytest.mark.parametrize(("recorded", "connected", "same"), [("a", "a", True), ("a", "b", False), ("", "", False)])
+def test_record_of_a_standalone_engine_belongs_to_that_engine(recorded: str, connected: str, same: bool) -> None:
+    record = ChangeRecord(id="x", title="", engine=recorded, folder="", steps=())
+    assert record.belongs_to(Snapshot(engine=EngineInfo(id=connected))) is same
+
+
+async def test_recovery_obeys_the_safeguards(services: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a removal that was interrupted
+    prepared = await services.prepare("service rm one two")
+    await Interruption(services, monkeypatch, 2, arrives=False).kill(services.changer.submit(prepared))
+    monkeypatch.setattr(do, "journal_of", lambda *_: services.changer.journal)
+    monkeypatch.setattr(plain, "can_ask", lambda: False)
+    production = ConnectedCluster(services.cluster, "prod", production=True)
+    finish = Arguments("recover", positionals=("finish",), yes=True)
+    # THEN a read-only session neither finishes nor discards it
+    with pytest.raises(ReadOnly):
+        await _execute(replace(await _planned(services, undo=False), changer=replace(services.changer, readonly=True)))
+    with pytest.raises(ReadOnly):
+        await recover.run(replace(production, readonly=True), Arguments("recover", positionals=("discard",)))
+    # AND --yes is not enough in production
+    with pytest.raises(UsageError, match="--confirm finish"):
+        await recover.run(production, finish)
+    assert list(await _specs(services)) == ["two"]
+    assert await recover.run(production, Arguments("recover", positionals=("finish",), confirm="finish")) == 0
+    assert not await _specs(services)

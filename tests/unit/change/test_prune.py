@@ -391,3 +391,53 @@ def test_marked_rows_respect_the_configured_prune_filters(configure: Callable[[s
 def test_a_container_without_a_status_text_is_described_by_its_state() -> None:
     container = Container(id="c", name="old", node_id="mgr", image="app:1", state="exited")
     assert planned("container prune", node_with(container)).lines == ("Removes old (app:1), exited.",)
+
+
+@pytest.mark.parametrize("line", PRUNES)
+@pytest.mark.parametrize(
+    ("filters", "goes"),
+    [
+        ("label!=a --filter label!=other", ["spare"]),
+        ("label!=a=2 --filter label!=other", ["kept", "spare"]),
+        ("label=a --filter label=other", []),
+        ("label=a --filter label=b=2", ["kept"]),
+        ("label=a --filter label!=b", []),
+    ],
+)
+def test_each_label_filter_alone_can_keep_an_object(line: str, filters: str, goes: list[str]) -> None:
+    removed = deletes(planned(f"{line} --filter {filters}", labelled(a="1", b="2")))
+    assert sorted(name.removesuffix(":1") for name in removed) == goes
+
+
+@pytest.mark.parametrize("line", PRUNES)
+def test_preview_with_an_invalid_filter_lists_nothing_to_remove(line: str) -> None:
+    for name, listed in (("label", True), ("lable", False)):
+        assert ("Removes kept" in preview(request_of(f"{line} --filter {name}=a"), labelled(a="1")).message) is listed
+
+
+def test_container_prune_removes_only_this_nodes_stopped_containers() -> None:
+    states = ("created", "dead", "exited", "paused", "restarting", "running")
+    containers = [Container(id=state, name=state, node_id="mgr", state=state) for state in states]
+    snapshot = node_with(*containers, Container(id="elsewhere", node_id="w1", state="exited"))
+    assert deletes(planned("container prune", snapshot)) == ["created", "dead", "exited"]
+
+
+def test_network_prune_keeps_dockers_own_networks() -> None:
+    local = [Network(id=name, name=name, node_id="mgr") for name in ("bridge", "host", "none", "docker_gwbridge")]
+    swarm = [Network(id=name, name=name, scope="swarm", ingress=name == "mesh") for name in ("mesh", "spare")]
+    assert deletes(planned("network prune", node_with(*local, *swarm))) == ["spare"]
+
+
+def test_marked_rows_exclude_volumes_that_docker_never_prunes() -> None:
+    plain = Volume(name="plain", node_id="mgr")
+    volumes = plain, changed(plain, name="nfs", options={"type": "nfs"}), changed(plain, name="ebs", driver="rexray")
+    assert prunable(volumes, node_with(*volumes)) == [plain]
+
+
+async def test_until_keeps_an_image_with_a_recent_tag_in_the_containerd_store() -> None:
+    # GIVEN three images that were built long ago, of which the engine reports only two tags as old
+    images = [image(*names, created=1.0) for names in ((A, "old:1"), (B, "both:1", "both:2"), (C, "new:1"))]
+    engine, snapshot = Scripted(), node_with(*images, containerd_store=True)
+    engine.reads["/images/json"] = [{"Id": A, "RepoTags": ["old:1"]}, {"Id": B, "RepoTags": ["both:1"]}]
+    request = request_of("image prune -a --filter until=1h")
+    assert deletes(await plan(request, snapshot, engine, env=CommandEnvironment(environ={}))) == ["old:1?noprune=1"]

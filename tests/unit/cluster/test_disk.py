@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.change.clean_up import CleanUp
+from backends.change.clean_up import CleanUp, plan_clean_up
 from backends.disk_usage import disk_use, query_all
 from backends.model import Kind, Snapshot
 from tests.fake import FakeServer
@@ -81,3 +81,10 @@ async def test_the_filters_of_dockers_configuration_apply(
         use = next(use for use in await query_all(cluster) if use.node == "manager-1")
     assert {kind for kind, (count, _) in use.freed.items() if count} - {"volume"} == kinds
     assert bool(use.clean_up.refusal) == (not kinds)
+
+
+async def test_a_configured_until_applies_to_the_build_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "config.json").write_text(json.dumps({"pruneFilters": ["until=5"]}))
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    async with FakeServer("demo") as server, cluster_on(server, Kind.NODE) as cluster:
+        assert (await plan_clean_up(cluster, cluster.snapshot.node_id)).cache_until == 5

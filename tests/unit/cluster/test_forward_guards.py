@@ -78,6 +78,26 @@ async def test_other_users_are_refused_unless_an_option_admits_them(monkeypatch:
         assert b"simulated page" in await get(socket_of(NOBODY), under_sudo.local)
 
 
+@linux
+@pytest.mark.parametrize("uid", [None, os.geteuid() + 4711], ids=["unidentified", "another user"])
+async def test_a_client_that_is_not_known_to_be_ours_is_refused(
+    uid: int | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(peers, "peer_user", lambda *_: uid)
+    async with toolbox() as (forwards, container):
+        forward = await forwards.add(container.key, "toolbox", 80)
+        assert (await get(socket.socket(), forward.local), forwards.open[forward.id].refused) == (b"", 1)
+
+
+@pytest.mark.parametrize(("own", "invoker", "allowed"), [(0, "7", {0, 7}), (5, "7", {5}), (0, "x", {0})])
+def test_sudo_uid_counts_only_for_root(
+    own: int, invoker: str, allowed: set[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: own)
+    monkeypatch.setenv("SUDO_UID", invoker)
+    assert peers.allowed_users() == allowed
+
+
 async def test_other_platforms_report_access_for_all_users(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(peers, "SUPPORTED", False)
     async with toolbox() as (forwards, container):

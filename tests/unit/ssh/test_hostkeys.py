@@ -131,6 +131,12 @@ def test_another_port_has_a_name_of_its_own(tmp_path: Path) -> None:
     assert isinstance(verdict(where), HostKeyUnknown)
 
 
+@pytest.mark.parametrize("known", [line(key("old")), "ssh-ed25519 damaged"], ids=["different", "unreadable"])
+def test_a_ports_own_key_is_not_overruled_by_the_hosts_key(tmp_path: Path, known: str) -> None:
+    (tmp_path / "kh").write_text(f"[worker]:2222 {known}\nworker {line(MINE)}\n")
+    assert isinstance(verdict(target(tmp_path, port=2222)), HostKeyChanged)
+
+
 def test_host_key_alias_replaces_the_host_name(tmp_path: Path) -> None:
     (tmp_path / "kh").write_text(f"farm {line(MINE)}\n")
     assert verdict(target(tmp_path, host_key_alias="farm", port=2222)) is None

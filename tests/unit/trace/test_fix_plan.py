@@ -8,6 +8,7 @@ from backends.change.request import render
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.fix_plan import DockerFix, IncompleteFix, ShellFix, plan_fix
 from tests.tui.stage import live
+from tests.unit.change.world import by_id, node, world
 
 
 def planned(fix: str, on: str = "") -> DockerFix | IncompleteFix | ShellFix | str:
@@ -86,3 +87,18 @@ def test_engine_restart_warns_of_the_connection_and_the_quorum() -> None:
     assert any("loses its connection" in text for text in worker.warnings)
     assert (worker.stops_engine, worker.loses_quorum, worker.continues_after_stop) == (True, False, False)
     assert (manager.stops_engine, manager.loses_quorum, manager.continues_after_stop) == (True, True, True)
+
+
+@pytest.mark.parametrize(
+    ("up", "down", "lost"), [(1, 0, True), (2, 0, True), (3, 0, False), (2, 1, True), (4, 1, False)]
+)
+def test_restart_of_a_manager_loses_the_quorum_if_no_failure_is_tolerated(up: int, down: int, lost: bool) -> None:
+    states = ["reachable"] * up + ["unreachable"] * down
+    nodes = by_id(*(node(f"m{at}", manager=True, reachability=state) for at, state in enumerate(states)))
+    fix = plan_fix(NetworkFault(FaultCause.MTU, "", fix="systemctl restart docker", fix_on="m0"), world(nodes=nodes))
+    assert isinstance(fix, ShellFix)
+    assert fix.loses_quorum == any("quorum" in text for text in fix.warnings) == lost
+
+
+def test_second_restart_needs_a_shell_that_outlives_the_first() -> None:
+    assert shell("systemctl stop docker; systemctl restart docker").continues_after_stop
