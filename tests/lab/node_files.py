@@ -61,6 +61,8 @@ def write_node(spec: LabSpec, node: NodeSpec) -> None:
     _write_ssh_folder(spec, root / ".ssh", 0, 0)
     # Nobody's contexts and registry logins leak into the lab.
     _hiding_folder(root / ".docker")
+    # bash reads this file for each SSH command, and a version manager in the machine's own can take seconds.
+    (root / ".bashrc").touch()
     _write_users(spec, node, folder)
 
 
