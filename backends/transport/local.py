@@ -169,9 +169,9 @@ def _file_identity(path: str) -> tuple[int, int] | None:
     return status.st_ino, status.st_ctime_ns
 
 
-def _may_be_systemd(connection: socket.socket) -> bool:
+def _may_be_systemd(connection: socket.socket | None) -> bool:
     """Returns whether systemd, or a process that this user cannot see, created the socket at the other end."""
-    if not hasattr(socket, "SO_PEERCRED"):
+    if connection is None or not hasattr(socket, "SO_PEERCRED"):
         return False
     pid = int.from_bytes(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], sys.byteorder)
     try:

@@ -87,7 +87,7 @@ def header(
     badges = [BarItem(chip) for chip in chips(session, short=not wide)]
     if session.marked_by:
         source = cut_text(session.marked_by, _MAX_NAME if wide else 12, "m")
-        badges.insert(1, BarItem(line((f"(from {source})", "text"), " "), drop_order=_PROBLEM - 1))
+        badges.insert(1, BarItem(line((f"(from {source})", "text"), " "), drop_order=0 if wide else _PROBLEM - 1))
     if clusters:
         items, current = _cluster_tabs(clusters, width), [tab.current for tab in clusters].index(True)
         switch = BarItem(
