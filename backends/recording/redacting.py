@@ -28,7 +28,7 @@ from backends.redaction import (
     secrets_of,
 )
 from backends.state.alarms import Alarm
-from backends.state.secrets import service_id_of
+from backends.state.secrets import orphan_secrets, service_id_of
 
 T = TypeVar("T")
 
@@ -81,7 +81,7 @@ class Redactor:
             return known[2]
         # The cached patterns tell quickly that most objects have no secret.
         has_secret = isinstance(value, msgspec.Struct) and self._walk(value) != value
-        return secrets_of(value) if has_secret else NO_SECRETS
+        return secrets_of(value) | orphan_secrets(value) if has_secret else orphan_secrets(value)
 
     def _walk(self, value: Any) -> Any:
         kind = type(value)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from backends.model import Event, Service, Snapshot
+from backends.model import Event, Kind, Service, Snapshot
 from backends.redaction import NO_SECRETS, SecretValues, redacted, secrets_of
 from backends.state.grouping import Memo
 
@@ -20,11 +20,18 @@ def service_id_of(subject: object) -> str:
     return subject.id if isinstance(subject, Service) else getattr(subject, "service_id", "")
 
 
+def orphan_secrets(subject: object) -> SecretValues:
+    """Returns what to hide in an object whose service is gone: all arguments of an exec, since any may be a secret."""
+    if isinstance(subject, Event) and subject.action.startswith("exec_") and service_id_of(subject):
+        return SecretValues(tuple(subject.action.strip().split(maxsplit=2)[2:]))
+    return NO_SECRETS
+
+
 def service_secrets(subject: object, snapshot: Snapshot) -> SecretValues:
     """Returns the secrets of the service that an object is or belongs to."""
     service = snapshot.services.get(service_id_of(subject))
     if service is None:
-        return NO_SECRETS
+        return orphan_secrets(subject) if Kind.SERVICE in snapshot.listed else NO_SECRETS
     return _SECRETS.get(snapshot, (service,), lambda: secrets_of(service), id=service.id)
 
 

@@ -14,6 +14,7 @@ import time
 from urllib.parse import quote
 
 import pytest
+from msgspec.structs import replace
 
 from backends.api import Interest
 from backends.change.equivalent import read_equivalent
@@ -163,15 +164,16 @@ async def test_no_output_or_file_has_a_planted_credential(harness, tmp_path, cap
         )
     probe = f"probe {secrets[1]}"
     event = Event(time=now, type="container", action=f"exec_start: {probe}", text=probe, attributes=container.labels)
+    orphan = replace(event, id="c2", attributes={"com.docker.swarm.service.id": "removed"})
     connection = ConnectedCluster(cluster)
     for words in (["events"], ["events", "--json"]):
-        events.Printer(cluster.events, parse(*words)[1], connection.style).show([event], snapshot)
+        events.Printer(cluster.events, parse(*words)[1], connection.style).show([event, orphan], snapshot)
     await lists.run(connection, parse("ps", "--all", "--wide")[1])
     form = opened(harness.spec("app"))
     form.set("args", (f"greet {new}",))
     # THEN no file does either
     with RecordingWriter(tmp_path / "recording", "prod") as writer:
-        writer.write(now, snapshot, [event])
+        writer.write(now, snapshot, [event, orphan])
         writer.write_last_lines(tasks[0].id, [f"{secret} was rejected" for secret in secrets])
     await asyncio.to_thread(export_period, writer.path, tmp_path / "snapshot", 0, now + 1)
     assert_clean(
