@@ -57,6 +57,9 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
     """Explains why no route serves a request."""
     if (ignored := ignored_route(routes, request)) and (problem := ignored.having(RouteEffect.IGNORED)):
         return problem.fault
+    for rule, mistake in (one.meant for one in routes if one.meant and not one.matches(request)):
+        if rule.evaluate(request.satisfies):
+            return mistake
     noun = "router" if proxy.kind == TRAEFIK else "site"
     message = f"No {noun} of {proxy.name} matches {request.host}{request.path}."
     fault = NetworkFault(FaultCause.NO_ROUTER, message, FaultLocation(target=proxy.name))

@@ -100,6 +100,8 @@ class ReverseProxy:
     """The service's arguments, if they hold the static configuration."""
     controller: Workload | None = None
     """The separate caddy-docker-proxy controller that reads the labels, if this proxy runs in ``server`` mode."""
+    spelling: Mapping[str, str] = field(default_factory=dict)
+    """Maps the lower-case name of each Traefik entry point to its real name, which routers must match exactly."""
 
     @property
     def name(self) -> str:
@@ -187,6 +189,8 @@ class ProxyRoute:
     """The options of each Traefik middleware that the route uses, by name. Only those defined by labels are included.
     """
     problems: tuple[RouteProblem, ...] = ()
+    meant: tuple[RouterRule, NetworkFault] | None = None
+    """The corrected rule and the mistake, if only some alternatives of the rule can match."""
 
     def middleware_label(self, *prefixes: str) -> str:
         """Finds a label that configures one of this route's Traefik middlewares, and returns it as ``KEY=VALUE``.

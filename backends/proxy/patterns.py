@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import warnings
 from collections.abc import Iterator
+from itertools import accumulate, pairwise
 
 #: Quoted text, an escape, a class, the start of a special group, or any other character.
 _PART = re.compile(
@@ -38,6 +39,20 @@ def unsupported(pattern: str) -> str:
             return f"backreferences such as {part}"
         if part in ("(?>", r"\Z"):
             return str(part)
+    return ""
+
+
+def mistake(pattern: str) -> str:
+    """Returns why Go rejects a regex; empty if no reason is known."""
+    if construct := unsupported(pattern):
+        return f"Go's regular expressions have no {construct}"
+    parts = _PART.findall(pattern)
+    depths = [0, *accumulate(part.startswith("(") - (part == ")") for part in parts)]
+    if "[" in parts or min(depths) < 0 or depths[-1]:
+        return f"the brackets in the regular expression {pattern} do not pair up"
+    for before, part in pairwise(["(", *parts]):
+        if part in ("*", "+") and before in ("(", "|", "*", "+"):
+            return f"{part} has nothing to repeat in the regular expression {pattern}"
     return ""
 
 

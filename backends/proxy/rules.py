@@ -8,10 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from ipaddress import ip_network
 from itertools import combinations
 from urllib.parse import parse_qsl, unquote
 
-from backends.proxy.patterns import search, unsupported
+from backends.proxy.patterns import mistake, search
 
 _TOKEN = re.compile(r'\s*(`[^`]*`|"(?:[^"\\]|\\.)*"|&&|\|\||\w+|\S)')
 _MAX_DEPTH, _MAX_ALTERNATIVES = 40, 32
@@ -117,12 +118,43 @@ def combined(operator: str, operands: list[RouterRule]) -> RouterRule:
     return operands[0] if len(operands) == 1 else RouterRule(operator, operands=tuple(operands))
 
 
-def parse_rule(text: str, syntax: str) -> RouterRule:
+def parse_rule(text: str, syntax: str, *, strict: bool = True) -> RouterRule:
     """Parses the rule of a Traefik router. Raises ``ValueError`` with the reason if the rule is invalid.
 
     ``syntax`` is the Traefik version that the rule is written for: ``v2`` or ``v3``.
+
+    Traefik accepts some matchers that never match, such as a host with a port. Unless ``strict`` is set, they are left
+    out, provided that another alternative remains.
     """
-    return _converted(_converted(_parse(text), _from_v2 if syntax == "v2" else _checked_v3), _checked_pattern)
+    rule = _converted(_converted(_parse(text), _from_v2 if syntax == "v2" else _checked_v3), _checked_pattern)
+    reasons: list[str] = []
+    useful = _useful(rule, reasons)
+    if useful is None or (strict and reasons):
+        raise ValueError(reasons[0])
+    return useful
+
+
+def _useful(rule: RouterRule, reasons: list[str]) -> RouterRule | None:
+    """Returns the part of a rule that can match, and appends to ``reasons`` why the rest cannot."""
+    if rule.name in ("&&", "||"):
+        kept = [part for one in rule.operands if (part := _useful(one, reasons))]
+        return combined(rule.name, kept) if len(kept) >= (1 if rule.name == "||" else len(rule.operands)) else None
+    first = "".join(rule.arguments[:1])
+    if rule.name.startswith(("Host", "Path")) and _VARIABLE.search(re.sub(r"\\[pPx]?\{", "", first)):
+        reasons.append(f"Traefik v3 has no {{variables}} in {rule.name}")
+    elif rule.name == "Host" and ("/" in first or first.count(":") == 1):
+        reasons.append("Host takes a name without scheme, port or path")
+    else:
+        return rule
+    return None
+
+
+def is_ip_range(text: str) -> bool:
+    try:
+        ip_network(text, strict=False)
+    except ValueError:
+        return False
+    return "." not in text.partition("/")[2]  # Go does not read netmasks
 
 
 def is_catch_all(text: str) -> bool:
@@ -207,12 +239,15 @@ def repaired(text: str, syntax: str) -> str:
     quoted = re.sub(r"(?i)\b(Path(?:Prefix)?\(`)(?=\w)", r"\1/", quoted)
     quoted = re.sub(r"(?i)\b(Host\(`)(?:https?://)?([\w.-]+)(?::\d+)?/?`", r"\1\2`", quoted)
     quoted = re.sub(r"\)\s*([&|])\s*(?=\w)", r") \1\1 ", quoted) + ")" * (text.count("(") - text.count(")"))
-    for written_in in dict.fromkeys((syntax, "v2")):
+    quoted = re.sub(r"\b\w+(?=\(`)", lambda name: _V3_NAMES.get(name[0].lower(), name[0]), quoted)
+    has_regex = re.search(r"HostRegexp\(`[^`]*[*(\[\\^]", _VARIABLE.sub("", quoted))  # v2 would take it literally
+    for written_in in dict.fromkeys((syntax, syntax if has_regex else "v2")):
         try:
-            rule = parse_rule(quoted, written_in)
+            corrected = quoted if written_in == syntax else str(parse_rule(quoted, written_in))
+            parse_rule(corrected, syntax)
         except ValueError:
             continue
-        return quoted if written_in == syntax else str(rule)
+        return corrected
     return ""
 
 
@@ -249,6 +284,8 @@ def _parse(text: str) -> RouterRule:
             if len(tokens[-1]) < 2 or tokens[-1][0] not in '`"':
                 raise ValueError(f"{name} needs its values in backticks")
             value = tokens.pop()
+            if value[0] == '"' and set(re.findall(r"\\(.)", value)) - set('"\\abfnrtvxuU01234567'):
+                raise ValueError(f"{name} needs backticks around a value with a backslash")
             arguments.append(value[1:-1] if value[0] == "`" else re.sub(r'\\(["\\])', r"\1", value[1:-1]))
         expect(")")
         return RouterRule(name, tuple(arguments))
@@ -262,19 +299,19 @@ def _parse(text: str) -> RouterRule:
 def _converted(rule: RouterRule, convert: Callable[[RouterRule], RouterRule]) -> RouterRule:
     if rule.operands:
         return RouterRule(rule.name, operands=tuple(_converted(one, convert) for one in rule.operands))
-    if not rule.arguments[0]:
+    if not all(rule.arguments):
         raise ValueError(f"{rule.name} has an empty value")
     return convert(rule)
 
 
 def _checked_v3(matcher: RouterRule) -> RouterRule:
-    name, first = _V3_NAMES.get(matcher.name.lower()), matcher.arguments[0]
+    name = _V3_NAMES.get(matcher.name.lower())
     if name is None:
         raise ValueError(f"Traefik v3 has no matcher {matcher.name}")
     if len(matcher.arguments) not in _V3[name]:
         raise ValueError(f"in Traefik v3, {name} takes {'one value' if _V3[name] == (1,) else 'two values'}")
-    if name.startswith(("Host", "Path")) and _VARIABLE.search(first.replace("\\p{", "")):
-        raise ValueError(f"Traefik v3 has no {{variables}} in {name}")
+    if matcher.name not in (name, name.lower(), name.upper(), name.title()):
+        raise ValueError(f"{matcher.name} must be written {name}")
     return _checked(RouterRule(name, matcher.arguments))
 
 
@@ -282,15 +319,17 @@ def _checked(matcher: RouterRule) -> RouterRule:
     first = matcher.arguments[0]
     if matcher.name in ("Path", "PathPrefix") and not first.startswith("/"):
         raise ValueError(f"the path {first} does not start with /")
-    if matcher.name == "Host" and ("/" in first or first.count(":") == 1 or not first.isascii()):
-        raise ValueError("Host takes an ASCII name without scheme, port or path")
+    if matcher.name.startswith("Host") and not first.isascii():
+        raise ValueError(f"{matcher.name} takes an ASCII name")
+    if matcher.name == "ClientIP" and not is_ip_range(first):
+        raise ValueError(f"{first} is not an IP address or range")
     return matcher
 
 
 def _checked_pattern(matcher: RouterRule) -> RouterRule:
     is_pattern = matcher.name.endswith("Regexp") and (matcher.name != "QueryRegexp" or len(matcher.arguments) > 1)
-    if is_pattern and (construct := unsupported(matcher.arguments[-1])):
-        raise ValueError(f"Go's regular expressions have no {construct}")
+    if is_pattern and (reason := mistake(matcher.arguments[-1])):
+        raise ValueError(reason)
     return matcher
 
 

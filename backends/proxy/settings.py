@@ -31,7 +31,7 @@ def proxies(snapshot: Snapshot, files: StaticFiles) -> list[ReverseProxy]:
         if image.endswith("traefik") or "\n--providers." in options or "\ntraefik_providers_" in options:
             recognized.append(_traefik(snapshot, item, tag if image == "traefik" else "", words, env, files))
         elif image == "caddy-docker-proxy" or "docker-proxy" in words or "CADDY_INGRESS_NETWORKS" in env:
-            settings = _flags(words) | {
+            settings = _lowered(_flags(words)) | {
                 name.lower().removeprefix("caddy_").removeprefix("docker_").replace("_", "-"): value
                 for name, value in env.items()
                 if name.startswith("CADDY_")
@@ -64,7 +64,7 @@ def _traefik(
     files: StaticFiles,
 ) -> ReverseProxy:
     flags = _flags(words)
-    named = flags.pop("configfile", "")
+    named = flags.pop(next((key for key in flags if key.lower() == "configfile"), ""), "")
     paths = (*([posixpath.join("/", named)] if named else []), *_DEFAULT_FILES)
     variables = {k.lower()[8:].replace("_", "."): value for k, value in env.items() if k.startswith("TRAEFIK_")}
     if isinstance(item, Service):
@@ -80,16 +80,23 @@ def _traefik(
         settings = _parsed(*file)
     elif item.id not in files or not settings:
         settings = None
+    arguments = item.args if isinstance(item, Service) and settings is flags else ()
+    # Of several spellings, Traefik keeps that of the first key in sort order.
+    names = [key.split(".")[1] for key in sorted(settings or (), reverse=True) if key[:12].lower() == "entrypoints."]
+    spelling, settings = {name.lower(): name for name in names}, settings and _lowered(settings)
     version = tuple(map(int, match[1].split("."))) if (match := re.match(r"v?([1-9](\.\d{1,3}){0,2})\b", tag)) else ()
     if not version and settings:
         swarm = any(key.startswith("providers.swarm") for key in settings)
         version = (3,) if swarm else (2,) if "providers.docker.swarmmode" in settings else ()
-    arguments = item.args if isinstance(item, Service) and settings is flags else ()
-    return ReverseProxy(TRAEFIK, workload_of(snapshot, item), version, settings, paths, arguments)
+    return ReverseProxy(TRAEFIK, workload_of(snapshot, item), version, settings, paths, arguments, spelling=spelling)
+
+
+def _lowered(settings: Mapping[str, str]) -> dict[str, str]:
+    return {key.lower(): value for key, value in settings.items()}
 
 
 def _flags(words: Sequence[str]) -> dict[str, str]:
-    """Parses command-line arguments into a dict from lowercase flag name to value.
+    """Parses command-line arguments into a dict from flag name to value.
 
     Accepts ``--name=value`` and ``--name value``. A bare ``--name`` gets the value ``true``.
     """
@@ -97,7 +104,7 @@ def _flags(words: Sequence[str]) -> dict[str, str]:
     for word, following in zip(words, (*words[1:], "-"), strict=False):
         if word.startswith("-"):
             name, equals, value = word.lstrip("-").partition("=")
-            flags[name.lower()] = value if equals else "true" if following.startswith("-") else following
+            flags[name] = value if equals else "true" if following.startswith("-") else following
     return flags
 
 
@@ -117,6 +124,6 @@ def _parsed(path: str, text: str) -> dict[str, str] | None:
 def _flattened(key: str, value: object) -> Iterator[tuple[str, str]]:
     if isinstance(value, dict) and value:
         for name, inner in value.items():
-            yield from _flattened(f"{key}.{name}".lstrip(".").lower(), inner)
+            yield from _flattened(f"{key}.{name}".lstrip("."), inner)
     else:
         yield key, "true" if value is None or isinstance(value, dict | list) else str(value)

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 
-from backends.faults.fault import FaultCause
+from backends.faults.fault import FaultCause, NetworkFault
 from backends.model import Network, Snapshot
 from backends.proxy import checks
 from backends.proxy.model import Listeners, ProxyRoute, ReverseProxy, RouteEffect, RouteProblem, Workload, problem
@@ -23,6 +23,7 @@ from backends.proxy.rules import (
     without_contradictions,
 )
 from backends.proxy.settings import is_true
+from backends.proxy.traefik_building import absence, is_enabled, middleware_mistake
 from backends.proxy.traefik_conflicts import conflicts
 from backends.proxy.traefik_labels import LabelSource, from_version_1, items, read_labels, traefik_only
 from backends.quoting import join
@@ -31,10 +32,18 @@ from backends.state.wording import listing
 
 _DEFAULT_RULE = "Host(`{{ normalize .Name }}`)"
 _PORT = "loadbalancer.server.port"
+_URL = "loadbalancer.server.url"
+_STRATEGIES = ("wrr", "p2c", "hrw", "leasttime")
+#: Chains of middlewares that are nested deeper are not checked.
+_MAX_CHAINS = 40
+#: Traefik 3 reserves higher priorities for its own routers.
+_MAX_PRIORITY = 2**63 - 1001
+#: The sections of the static configuration that may create the entry point ``traefik``.
+_OWN_ENTRY_POINT = ("api.insecure", "ping", "metrics.prometheus", "providers.rest.insecure")
 
 
 def entry_points(proxy: ReverseProxy) -> dict[str, int]:
-    """Maps the lower-case name of each Traefik entry point to its TCP port.
+    """Maps the name of each Traefik entry point to its TCP port.
 
     The result is empty if Traefik's static configuration could not be read.
     """
@@ -42,7 +51,7 @@ def entry_points(proxy: ReverseProxy) -> dict[str, int]:
     for key, value in (proxy.settings or {}).items():
         name, port = re.fullmatch(r"entrypoints\.([^.]+)\.address", key), re.search(r":(\d{1,5})(/tcp)?$", value)
         if name and not value.endswith("/udp"):
-            ports[name[1]] = int(port[1]) if port else 0
+            ports[proxy.spelling.get(name[1], name[1])] = int(port[1]) if port else 0
     return ports if ports or proxy.settings is None else {"http": 80}
 
 
@@ -61,7 +70,7 @@ def certificate_resolver(route: ProxyRoute, port: int) -> str:
     if _has_tls(route.options):
         return route.options.get("tls.certresolver", "")
     name = next((name for name, number in entry_points(route.proxy).items() if number == port), "")
-    return (route.proxy.settings or {}).get(f"entrypoints.{name}.http.tls.certresolver", "")
+    return (route.proxy.settings or {}).get(f"entrypoints.{name.lower()}.http.tls.certresolver", "")
 
 
 def refresh_seconds(proxy: ReverseProxy) -> int:
@@ -79,12 +88,10 @@ class TraefikRoutes:
     ) -> None:
         self._snapshot, self._proxy, self._listeners = snapshot, proxy, listeners
         self._settings = settings = proxy.settings or {}
-        providers = {key.split(".")[1] for key in settings if key.startswith("providers.")}
-        providers -= {name for name in providers if settings.get(f"providers.{name}", "").lower() == "false"}
         swarm_mode = is_true(settings.get("providers.docker.swarmmode", ""))
         self._swarm_provider = "docker" if swarm_mode or proxy.version[:1] == (2,) else "swarm"
-        self._reads_services = proxy.settings is None or swarm_mode or "swarm" in providers
-        self._reads_containers = proxy.settings is None or ("docker" in providers and not swarm_mode)
+        self._reads_services = proxy.settings is None or swarm_mode or is_enabled(settings, "providers.swarm")
+        self._reads_containers = proxy.settings is None or (is_enabled(settings, "providers.docker") and not swarm_mode)
         self._entry_points = entry_points(proxy)
         self._sources = [source for one in workloads if (source := self._source(one)) is not None]
         self._defined: dict[str, dict[str, list[LabelSource]]] = defaultdict(lambda: defaultdict(list))
@@ -162,7 +169,7 @@ class TraefikRoutes:
         if swarm and (translated := from_version_1(owner, labels)):
             labels = translated[0]
             problems.append(translated[1])
-        source = LabelSource(owner, read_labels(owner, labels), swarm, problems)
+        source = LabelSource(owner, read_labels(owner, labels, self._proxy.version), swarm, problems)
         enable = source.labels.values.get("enable")
         if not self._is_wanted(source) and not source.labels.has("http.middlewares.", "http.services."):
             return None
@@ -170,7 +177,7 @@ class TraefikRoutes:
             problems.insert(0, self._no_swarm_provider(owner))
         problems += source.labels.problems
         problems += self._exclusions(source, enable)
-        problems += self._missing_ports(source)
+        problems += self._server_problems(source)
         if source.labels.has("docker.") and source.labels.has("swarm.") and self._knows_swarm_labels() and swarm:
             old = {key: value for key, value in own.items() if key.lower().startswith("traefik.docker.")}
             renamed = {f"traefik.swarm.{key[15:].lower()}": value for key, value in old.items()}
@@ -250,12 +257,21 @@ class TraefikRoutes:
             message = f"{name} ignores {owner.name}, whose labels do not satisfy the constraint {constraints}."
             yield problem(FaultCause.NO_ROUTER, owner, "excluded by a constraint", message, fix, certain=False)
 
-    def _missing_ports(self, source: LabelSource) -> Iterator[RouteProblem]:
-        owner = source.owner
-        if not source.swarm or (source.labels.has("tcp.", "udp.") and not source.labels.has("http.")):
-            return
-        for name, options in source.services.items():
-            if not options.get(_PORT) and "loadbalancer.server.url" not in options:
+    def _server_problems(self, source: LabelSource) -> Iterator[RouteProblem]:
+        """Checks the address of each Traefik service. One mistake, even for TCP, makes Traefik ignore all labels."""
+        owner, cause = source.owner, FaultCause.INVALID_LABELS
+        protocols = [one for one in ("tcp", "udp") if source.labels.has(f"{one}.routers.", f"{one}.services.")]
+        for protocol in protocols if source.swarm else ():
+            for name in (name for name, options in source.services_of(protocol).items() if not options.get(_PORT)):
+                label = f"traefik.{protocol}.services.{name}.{_PORT}"
+                message = f"Traefik ignores all labels of {owner.name}: its {protocol.upper()} route needs {label}."
+                yield problem(FaultCause.PORT_LABEL, owner, f"no {protocol.upper()} port label", message)
+        for name, options in source.services.items() if source.labels.has("http.") or not protocols else ():
+            if options.get(_URL) and (options.get(_PORT) or options.get("loadbalancer.server.scheme")):
+                message = f"Traefik ignores {owner.name}: its service {name} has both a URL and a port or scheme."
+                hint = "remove either server.url, or server.port and server.scheme"
+                yield problem(cause, owner, "conflicting labels", message, "", hint)
+            elif source.swarm and not options.get(_URL) and not options.get(_PORT):
                 yield self._port_problem(owner, name, "")
 
     def _port_problem(self, owner: Workload, service: str, value: str) -> RouteProblem:
@@ -284,7 +300,7 @@ class TraefikRoutes:
 
     def _route(self, source: LabelSource, name: str, options: Mapping[str, str]) -> ProxyRoute:
         problems = list(source.problems)
-        text, rule = self._rule(source, name, options, problems)
+        text, rule, meant = self._rule(source, name, options, problems)
         middlewares = items(options.get("middlewares", ""))
         is_demoted = len(problems) > len(source.problems) and is_catch_all(text)  # its fix sets priority 1
         route = ProxyRoute(
@@ -297,12 +313,14 @@ class TraefikRoutes:
             self._bindings(source, name, options, problems),
             middlewares=middlewares,
             options=options,
+            meant=meant,
         )
         problems += self._conflicts[source.owner.key].get(("routers", name), ())
-        definitions = {}
-        for middleware in middlewares:
-            if definer := self._reference(source, name, "middlewares", middleware, middlewares, problems):
-                definitions[middleware] = definer.labels.group("middlewares")[middleware.partition("@")[0]]
+        if route.priority > _MAX_PRIORITY and self._proxy.version >= (3,):
+            problems.append(_dropped(source, name, "invalid priority", f"has a priority above {_MAX_PRIORITY}"))
+        if _has_tls(options) and options.get("tls.options", "") not in ("", "default"):
+            problems += self._absent(source, name, "TLS options", options["tls.options"])
+        definitions = self._middlewares(source, name, options.get("middlewares", ""), middlewares, problems)
         route = replace(route, middleware_options=definitions)
         service = options.get("service", "")
         if not service and len(source.services) > 1:
@@ -318,29 +336,79 @@ class TraefikRoutes:
             )
             problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "ambiguous service", message, fix))
             return replace(route, problems=tuple(problems))
-        target = self._reference(source, name, "services", service, (service,), problems) if service else source
-        service = service or next(iter(source.services))
-        if service == "api@internal" and self._settings and not self._has_api():
+        if service == "api@internal" and self._settings and not is_enabled(self._settings, "api"):
             message = f"The router {name} on {source.owner.name} uses api@internal, but {self._proxy.name} has no API."
             hint = "enable api in the static configuration, but first protect the router with a middleware"
             problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "API not enabled", message, "", hint))
+            return replace(route, upstream=service, problems=tuple(problems))
+        target = self._reference(source, name, "services", service, (service,), problems) if service else source
         if target is None:
             return replace(route, upstream=service, problems=tuple(problems))
-        return self._with_backend(route, target, service.partition("@")[0], problems)
+        service = service.partition("@")[0] or next(iter(source.services))
+        self._check_service(source, name, target.services[service], problems)
+        return self._with_backend(route, target, service, problems)
 
-    def _has_api(self) -> bool:
-        enabled = any(key.partition(".")[0] == "api" for key in self._settings)
-        return enabled and self._settings.get("api", "").lower() != "false"
+    def _check_service(
+        self, source: LabelSource, router: str, options: Mapping[str, str], problems: list[RouteProblem]
+    ) -> None:
+        self._middlewares(source, router, options.get("middlewares", ""), (), problems)
+        if transport := options.get("loadbalancer.serverstransport"):
+            problems += self._absent(source, router, "transports", transport)
+        if (strategy := options.get("loadbalancer.strategy")) and strategy not in _STRATEGIES:
+            why = f"uses the strategy {strategy}, but Traefik has only {', '.join(_STRATEGIES)}"
+            problems.append(_dropped(source, router, "unknown strategy", why))
+
+    def _middlewares(
+        self, source: LabelSource, router: str, text: str, named: Sequence[str], problems: list[RouteProblem]
+    ) -> dict[str, dict[str, str]]:
+        """Checks a list of middlewares and all that they refer to. Returns the options of those defined by labels.
+
+        ``named`` is as in ``_reference``.
+        """
+        definitions: dict[str, dict[str, str]] = {}
+
+        def visit(members: str, provider: str, chains: tuple[str, ...]) -> None:
+            if members and len(items(members)) <= members.count(","):
+                problems.append(_dropped(source, router, "unknown middleware", f"has a stray comma in {members}"))
+            for name in items(members):
+                name, reason = qualified(name, provider), ""
+                if name in chains:
+                    reason = "it is a chain that contains itself"
+                elif name in definitions or len(chains) > _MAX_CHAINS:
+                    continue
+                elif definer := self._reference(source, router, "middlewares", name, () if chains else named, problems):
+                    options = definitions[name] = definer.labels.group("middlewares")[name.partition("@")[0]]
+                    reason, own = middleware_mistake(self._proxy.settings, options), self._provider(definer)
+                    visit(options.get("chain.middlewares", ""), own, (*chains, name))
+                    if pages := options.get("errors.service"):
+                        causes: list[RouteProblem] = []
+                        self._reference(source, router, "services", qualified(pages, own), (), causes)
+                        problems.extend(p for p in causes if p.effect is RouteEffect.IGNORED and p not in problems)
+                if reason:
+                    why = f"uses the middleware {name}, which Traefik rejects: {reason}"
+                    problems.append(_dropped(source, router, "invalid middleware", why))
+
+        def qualified(reference: str, provider: str) -> str:
+            return reference if "@" in reference or provider == self._provider(source) else f"{reference}@{provider}"
+
+        visit(text, self._provider(source), ())
+        return definitions
+
+    def _absent(self, source: LabelSource, router: str, kind: str, reference: str) -> Iterator[RouteProblem]:
+        if reason := absence(self._proxy.settings, kind, reference):
+            why = f"uses the {kind[:-1]} {reference}, which does not exist: {reason}"
+            yield _dropped(source, router, f"unknown {kind[:-1]}", why)
 
     def _rule(
         self, source: LabelSource, name: str, options: Mapping[str, str], problems: list[RouteProblem]
-    ) -> tuple[str, RouterRule | None]:
+    ) -> tuple[str, RouterRule | None, tuple[RouterRule, NetworkFault] | None]:
+        """Returns a route's ``rule_text``, ``rule`` and ``meant``."""
         text = options.get("rule", "")
         if not text:
             text = self._setting(source, "defaultrule", _DEFAULT_RULE)
             text = re.sub(r"\{\{\s*(normalize\s+)?\.Name\s*\}\}", source.name, text)
             if "{{" in text:
-                return text, None
+                return text, None, None
         major = f"v{self._proxy.version[0]}" if self._proxy.version else ""
         syntax = options.get("rulesyntax") or self._settings.get("core.defaultrulesyntax") or major
         known = major == "v2" or "rulesyntax" in options or (major and self._proxy.settings is not None)
@@ -364,12 +432,20 @@ class TraefikRoutes:
                 fix = _relabel(source, name, "rule", str(rule)) if is_usable else ""
                 hint = "&& requires both to match; use || to match either"
                 problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "impossible rule", message, fix, hint))
-            return text, rule
+            return text, rule, None
         corrected = repaired(text, syntax or "v3")
-        message = f"The rule of the router {name} on {source.owner.name} is not valid: {errors[0]}."
+        meant = parse_rule(corrected, syntax or "v3") if corrected else None
+        try:
+            working, verdict = parse_rule(text, syntax or "v3", strict=False), "has a part that never matches"
+        except ValueError:
+            working, verdict = None, "is not valid"
+        message = f"The rule of the router {name} on {source.owner.name} {verdict}: {errors[0]}."
         fix = _relabel(source, name, "rule", corrected)
-        problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, fix, f"rule: {text}"))
-        return text, parse_rule(corrected, syntax or "v3") if corrected else None
+        invalid = problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, fix, f"rule: {text}")
+        if working is not None:
+            return text, working, (meant, invalid.fault) if meant else None
+        problems.append(invalid)
+        return text, meant, None
 
     def _bindings(
         self, source: LabelSource, name: str, options: Mapping[str, str], problems: list[RouteProblem]
@@ -377,16 +453,19 @@ class TraefikRoutes:
         tls, ports = _has_tls(options), self._entry_points
         if not ports:
             return ((0, True),) if tls else ((0, False), (0, True))  # the entry point may enable TLS
-        named, used = items(options.get("entrypoints", "").lower()), self._used_entry_points(options)
-        if named and not used and "traefik" not in named:
+        named, used = items(options.get("entrypoints", "")), self._used_entry_points(options)
+        is_internal = "traefik" in named and any(is_enabled(self._settings, one) for one in _OWN_ENTRY_POINT)
+        if named and not used and not is_internal:
             secure = tls or named[0] in ("https", "websecure")
-            used = get_close_matches(named[0], ports, 1, 0.8)
+            used = [one for one in ports if one.lower() in map(str.lower, named)]
+            used = used or get_close_matches(named[0], ports, 1, 0.8)
             used = used or [one for one, port in ports.items() if port == (443 if secure else 80)]
             message = (
                 f"The router {name} on {source.owner.name} uses the entry point {listing(named)}, "
                 f"but {self._proxy.name} has only {listing(list(ports))}."
             )
-            fix = _relabel(source, name, "entrypoints", ",".join(used))
+            # A router for Traefik's own entry point is not meant to be public.
+            fix = "" if "traefik" in named else _relabel(source, name, "entrypoints", ",".join(used))
             problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "unknown entry point", message, fix))
         return tuple((ports[one], tls or self._enables_tls(one)) for one in used)
 
@@ -396,15 +475,15 @@ class TraefikRoutes:
         Unknown names in the router's ``entrypoints`` option are skipped. A router without that option uses Traefik's
         default entry points.
         """
-        if named := items(options.get("entrypoints", "").lower()):
+        if named := items(options.get("entrypoints", "")):
             return [one for one in named if one in self._entry_points]
         defaults = [
-            one for one in self._entry_points if is_true(self._settings.get(f"entrypoints.{one}.asdefault", ""))
+            one for one in self._entry_points if is_true(self._settings.get(f"entrypoints.{one.lower()}.asdefault", ""))
         ]
         return defaults or [one for one in self._entry_points if one != "traefik"]
 
     def _enables_tls(self, entry_point: str) -> bool:
-        prefix = f"entrypoints.{entry_point}.http.tls"
+        prefix = f"entrypoints.{entry_point.lower()}.http.tls"
         return any(key.startswith(prefix) and value.lower() != "false" for key, value in self._settings.items())
 
     def _reference(
@@ -416,10 +495,11 @@ class TraefikRoutes:
         problems are appended to ``problems``.
 
         ``text`` is the reference to resolve. ``named`` is the label's whole list of references, which is needed to
-        suggest a corrected label.
+        suggest a corrected label. It is empty if the reference is not in the router's own labels.
         """
         name, _, provider = text.partition("@")
         if provider not in ("", "docker", "swarm"):
+            problems += self._absent(source, router, kind, text)
             return None
         defined, provider = self._defined[kind].get(name, []), provider or self._provider(source)
         visible = [one for one in defined if self._provider(one) == provider or not self._proxy.version]
@@ -475,7 +555,7 @@ class TraefikRoutes:
     ) -> ProxyRoute:
         options, backend = target.services[service], target.owner
         problems += self._conflicts[backend.key].get(("services", service), ())
-        if url := options.get("loadbalancer.server.url"):
+        if url := options.get(_URL):
             return replace(route, upstream=url, problems=tuple(problems))
         if target.swarm and options.get(_PORT) and not _number(options[_PORT]):
             problems.append(self._port_problem(backend, service, options[_PORT]))
@@ -535,6 +615,11 @@ class TraefikRoutes:
         return candidates
 
 
+def _dropped(source: LabelSource, router: str, summary: str, why: str) -> RouteProblem:
+    message = f"The router {router} on {source.owner.name} {why}."
+    return problem(FaultCause.INVALID_LABELS, source.owner, summary, message)
+
+
 def _relabel(source: LabelSource, router: str, option: str, value: str) -> str:
     """Returns the docker command that sets one option of a Traefik router, by changing the option's label.
 
@@ -556,7 +641,7 @@ def _relabel(source: LabelSource, router: str, option: str, value: str) -> str:
 
 
 def _has_tls(options: Mapping[str, str]) -> bool:
-    return is_true(options.get("tls", "")) or any(key.startswith("tls.") for key in options)
+    return is_enabled(options, "tls")
 
 
 def _priority(options: Mapping[str, str]) -> int:

@@ -9,33 +9,7 @@ from difflib import get_close_matches
 
 from backends.faults.fault import FaultCause
 from backends.proxy.model import RouteProblem, Workload, problem
-
-#: The fields that may follow each prefix of a label's key. ``*`` is any name. Other prefixes are not checked.
-_FIELDS = {
-    "": "enable http tcp udp tls docker swarm",
-    "docker": "network lbswarm allownonrunning",
-    "swarm": "network lbswarm",
-    "http": "routers services middlewares serverstransports",
-    "http.routers.*": "rule rulesyntax entrypoints middlewares service priority tls observability parentrefs",
-    "http.routers.*.tls": "certresolver options domains",
-    "http.services.*": "loadbalancer weighted mirroring failover highestrandomweight middlewares",
-    "http.services.*.loadbalancer": (
-        "server sticky healthcheck passivehealthcheck passhostheader responseforwarding serverstransport strategy"
-    ),
-    "http.services.*.loadbalancer.server": "port scheme url weight preservepath",
-    "http.middlewares.*.addprefix": "prefix",
-    "http.middlewares.*.stripprefix": "prefixes forceslash",
-    "http.middlewares.*.stripprefixregex": "regex",
-    "http.middlewares.*.replacepath": "path",
-    "http.middlewares.*.replacepathregex": "regex replacement",
-    "http.middlewares.*.redirectregex": "regex replacement permanent",
-    "http.middlewares.*.redirectscheme": "scheme port permanent",
-}
-_NUMERIC = re.compile(
-    r"http\.routers\.[^.]+\.priority|http\.middlewares\.[^.]+\."
-    r"(headers\.(stsseconds|accesscontrolmaxage)|ratelimit\.(average|burst)|retry\.attempts|inflightreq\.amount)"
-)
-_BOOLEANS = ("1", "t", "T", "true", "True", "TRUE", "0", "f", "F", "false", "False", "FALSE")
+from backends.proxy.traefik_fields import expectation, fields_after, type_of
 
 
 @dataclass(slots=True)
@@ -79,7 +53,10 @@ class LabelSource:
 
     @property
     def services(self) -> dict[str, dict[str, str]]:
-        return self.labels.group("services") or {self.name: {}}
+        return self.services_of("http")
+
+    def services_of(self, protocol: str) -> dict[str, dict[str, str]]:
+        return self.labels.group("services", protocol) or {self.name: {}}
 
     @property
     def routers(self) -> dict[str, dict[str, str]]:
@@ -121,7 +98,7 @@ def traefik_only(labels: Mapping[str, str]) -> dict[str, str]:
     return {key: value for key, value in labels.items() if key[:8].lower() == "traefik."}
 
 
-def read_labels(owner: Workload, labels: Mapping[str, str]) -> TraefikLabels:
+def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, ...]) -> TraefikLabels:
     parsed = TraefikLabels()
     misspelled: dict[str, str] = {}
     for key, value in sorted(traefik_only(labels).items()):
@@ -131,24 +108,28 @@ def read_labels(owner: Workload, labels: Mapping[str, str]) -> TraefikLabels:
             continue  # Traefik reads only the prefixes that it knows
         if unknown:
             message = f"Traefik ignores {owner.name}: its label {key} has the unknown field {unknown}."
-            fix = owner.relabel({}, [key])
+            fix = "" if ".middlewares." in name else owner.relabel({}, [key])  # it may be meant to restrict access
             parsed.problems.append(
                 problem(FaultCause.INVALID_LABELS, owner, "unknown label", message, fix, certain=False)
             )
             continue
         if name != key[8:].lower() or not key.startswith("traefik."):
             misspelled[key] = ".".join(("traefik", *parts))
-        if name.endswith(".tls"):  # a section, not a boolean: any other value turns it off
+        kind = type_of(parts)
+        if kind == "switch":  # not a boolean: any other value turns it off
             value = "true" if value.lower() in ("", "true") else "false"
-        if (name == "enable" or name.endswith(".lbswarm")) and value not in _BOOLEANS:
-            corrected = "false" if value.strip("\"' ").lower() in ("no", "off", "false") else "true"
-            message = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not true or false."
-            stays_off = (name, corrected) == ("enable", "false")
-            fix, value = "" if stays_off else owner.relabel({key: corrected}), corrected
-            parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix))
-        if _NUMERIC.fullmatch(name) and value and not re.fullmatch(r"[+-]?([0-9_]+|0[xob][0-9a-f_]+)", value.lower()):
-            message = f"Traefik ignores {owner.name}: {key} is {value}, not a whole number."
+        if kind == "section" and not any(one.lower().startswith(f"{key.lower()}.") for one in labels):
+            message = f"Traefik ignores {owner.name}: {key} takes no value, only options of the form {key}.NAME."
             parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message))
+        is_text = kind == "duration" and version < (3,) and name.startswith("http.services.")
+        if not is_text and (expected := expectation(kind, value)):
+            message, fix = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not {expected}.", ""
+            if kind == "bool":
+                word = value.strip("\"' ").lower()
+                value = "false" if word in ("no", "off", "false") else "true"
+                is_clear = len(parts) < 3 or value == "false" or word in ("yes", "on", "true")
+                fix = owner.relabel({key: value}) if is_clear and (name, value) != ("enable", "false") else ""
+            parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix))
         parsed.values[name] = value
         if len(parts) > 2:
             parsed.spelling.setdefault(parts[2].lower(), parts[2])
@@ -168,13 +149,12 @@ def _corrected(parts: list[str]) -> tuple[list[str], str]:
     """
     result: list[str] = []
     for part in parts:
-        path = ".".join("*" if at == 2 else one.lower() for at, one in enumerate(result))
-        valid, word = _FIELDS.get(path, "").split(), part.lower().partition("[")[0]
-        if not valid or word in valid:
+        valid, word = fields_after(result), part.lower().partition("[")[0]
+        if word in valid or (not valid and type_of(result) in ("section", "switch", "any")):
             result.append(part)
         elif near := get_close_matches(word, valid, 1, 0.8):
             result.append(near[0])
-        elif (path, word) == ("http.services.*.loadbalancer", "port"):
+        elif word == "port" and "server" in valid:
             result += ["server", part]
         else:
             return [*result, part], part

@@ -121,11 +121,20 @@ def closed_port_fault(evidence: UrlEvidence) -> NetworkFault | None:
     return provider_fault(evidence, proxy) or logged_fault(evidence, route)
 
 
+def _logged_instead(evidence: UrlEvidence) -> NetworkFault | None:
+    """Returns the proxy's own error about a route whose labels dnet-tui only suspects, and cannot correct."""
+    route = ignored_route(evidence.routes, evidence.request)
+    problem = route.having(RouteEffect.IGNORED) if route is not None else None
+    if route is None or problem is None or problem.certain or problem.fault.fix:
+        return None
+    return logged_fault(evidence, route) if problem.fault.cause is FaultCause.INVALID_LABELS else None
+
+
 def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
     proxy, route, dialled = evidence.proxy, evidence.route, evidence.dialled
     if proxy is not None and is_unrouted(evidence, response):
         if route is None:
-            return failed(ROUTE, no_route(proxy, evidence.routes, evidence.request))
+            return failed(ROUTE, _logged_instead(evidence) or no_route(proxy, evidence.routes, evidence.request))
         invalid = (one.fault for one in route.problems if one.fault.cause is FaultCause.PORT_LABEL and not route.port)
         if fault := provider_fault(evidence, proxy):
             return failed(ROUTE, fault)

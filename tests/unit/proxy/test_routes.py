@@ -58,7 +58,10 @@ def causes(*services: Service, **options: Any) -> list[str]:
         [PROXY, service("web", "back", labels=LABELS | {"traefik.enable": "false"})],
         [PROXY, service("web", labels=LABELS, has_counts=True, replicas=0)],
         [PROXY, service("web", labels=LABELS, container_labels=LABELS)],
-        [PROXY, service("web", labels=LABELS | {f"{ROUTER}.middlewares": "auth@file", "traefik.port": "1"})],
+        [
+            traefik("--providers.swarm", "--providers.file.directory=/conf"),
+            service("web", labels=LABELS | {f"{ROUTER}.middlewares": "auth@file", "traefik.port": "1"}),
+        ],
         [PROXY, service("db", labels={"traefik.enable": "true", "traefik.tcp.routers.db.rule": "HostSNI(`*`)"})],
         [PROXY, traefik("--providers.swarm", name="inner", networks="back"), service("web", "back", labels=LABELS)],
         [traefik("--providers.swarm.network", "public"), service("web", "public back", labels=LABELS)],
@@ -312,6 +315,7 @@ def test_route_of_another_service_takes_the_requests(rival: Service, summary: st
 def test_tcp_router_needs_its_own_entry_point(entry_points: str, expected: list[str]) -> None:
     proxy = traefik("--providers.swarm", "--entrypoints.web.address=:80", "--entrypoints.db.address=:5432")
     labels = {"traefik.tcp.routers.db.rule": "HostSNI(`*`)", "traefik.tcp.routers.db.entrypoints": entry_points}
+    labels["traefik.tcp.services.db.loadbalancer.server.port"] = "5432"
     assert causes(proxy, service("web", labels=LABELS), service("db", labels=labels)) == expected
 
 
