@@ -73,10 +73,11 @@ class Database:
             self._sql.set_progress_handler(lambda: time.monotonic() > self._deadline, 100_000)
 
     @classmethod
-    def for_reading(cls, path: Path) -> Database:
+    def for_reading(cls, path: Path, *, by_writer: bool = False) -> Database:
         """Opens a recording read-only, and verifies its format and schema. Raises ``RecordingError``."""
         if _uses_log(path):  # a recorder may be writing to the file
-            require_local_recorder(path)
+            if not by_writer:
+                require_local_recorder(path)
             try:
                 return cls(path, "mode=ro")._verified()
             except (DamagedRecording, NewerRecording):

@@ -352,7 +352,7 @@ class RecordingWriter:
         Opens a new SQLite connection, because the page cache of the writer's own connection would hide damage.
         """
         self._checked_at = self._time
-        with contextlib.closing(Database.for_reading(self.path)) as reader, reader.transaction():
+        with contextlib.closing(Database.for_reading(self.path, by_writer=True)) as reader, reader.transaction():
             reader.times(_LAST_TIME)
 
     def _prune(self, database: Database) -> None:

@@ -26,6 +26,25 @@ def bulky(at: float, size: int = 20_000) -> list[Event]:
     return [event(at, attributes={str(number): chance.randbytes(30).hex() for number in range(size // 30)})]
 
 
+@pytest.mark.parametrize(
+    ("kind", "host", "refused"),
+    [("nfs4", "other", True), ("nfs4", os.uname().nodename, False), ("ext4", "other", False)],
+    ids=["another machine", "this machine", "a container"],
+)
+def test_a_running_recording_is_not_read_over_the_network(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str, host: str, refused: bool
+) -> None:
+    monkeypatch.setattr("backends.recording.lock.file_system_type", lambda path: kind)
+    with RecordingWriter(path := tmp_path / "file", "shop") as writer:
+        writer.write(START, state())
+        (tmp_path / "file.lock").write_text(f"process 1 on {host}\n")
+        outcome = pytest.raises(RecordingError, match="recorded on other") if refused else contextlib.nullcontext()
+        with outcome, reading(path):
+            pass
+    with reading(path):  # the recorder has stopped
+        pass
+
+
 def test_all_files_are_private_and_one_process_writes(tmp_path: Path) -> None:
     path = tmp_path / "state/recordings/file"
     with RecordingWriter(path, "shop") as writer:
