@@ -26,4 +26,6 @@ def in_overlay(netns_dir: str, network_id: str, command: str) -> str:
 
     Docker names that namespace ``<number>-<first 10 characters of the network ID>``, so a glob finds it.
     """
-    return in_netns(f"nsenter --net=$(ls {quoting.quote(netns_dir)}/*-{quoting.quote(network_id[:10])})", command)
+    file = f"$(ls {quoting.quote(netns_dir)}/*-{quoting.quote(network_id[:10])})"
+    quoted_file = file if quoting.quote(netns_dir) == netns_dir else f'"{file}"'
+    return in_netns(f"nsenter --net={quoted_file}", command)

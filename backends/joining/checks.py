@@ -130,7 +130,7 @@ def _engine(info: EngineInfo, snapshot: Snapshot) -> Check:
             CheckState.STOP,
             info.version,
             "live-restore is enabled, which is incompatible with swarm mode.",
-            'remove "live-restore" from /etc/docker/daemon.json, then: systemctl restart docker',
+            info.live_restore_fix,
         )
     short = info.version.partition("+")[0]
     versions = [node.engine_version for node in snapshot.nodes.values() if node.engine_version]

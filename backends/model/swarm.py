@@ -134,3 +134,10 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     @property
     def key(self) -> Key:
         return Key(Kind.ENGINE, self.id)
+
+    @property
+    def live_restore_fix(self) -> str:
+        """Advice on turning off live-restore. Docker's snap is recognized by its data directory."""
+        if self.root_dir.startswith("/var/snap/docker/"):
+            return 'remove "live-restore" from /var/snap/docker/current/config/daemon.json, then: snap restart docker'
+        return 'remove "live-restore" from /etc/docker/daemon.json, then: systemctl restart docker'

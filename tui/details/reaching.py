@@ -133,7 +133,7 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
     sheet.text(
         "Starts a relay service ",
         ("with root rights", "warn bold"),
-        f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a container on ",
+        f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a root container on ",
         f"{snapshot.node_name(snapshot.node_id)}. This ",
         ("bypasses their SSH access controls and login logs", "warn bold"),
         ". It stops when you quit, ",

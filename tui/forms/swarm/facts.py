@@ -23,7 +23,6 @@ from tui.text.symbols import sym
 
 #: Maximum number of containers listed.
 _MAX_CONTAINERS = 6
-_LIVE_RESTORE_OFF = 'remove "live-restore" from /etc/docker/daemon.json, then systemctl reload docker'
 #: Private ranges in which to look for an unused address pool, each with the prefix length of the pool to suggest.
 POOLS = (("10.0.0.0/8", 12), ("172.16.0.0/12", 14), ("192.168.0.0/16", 18))
 
@@ -267,7 +266,7 @@ def _machine(view: FormView, cells: int) -> list[Line]:
         if engine.live_restore:
             out += [
                 bad("live-restore is on: incompatible with swarm mode"),
-                *wrapped(_LIVE_RESTORE_OFF, cells, indent=2),
+                *wrapped(engine.live_restore_fix, cells, indent=2),
             ]
         if engine.rootless:
             out.append(caution("a rootless engine: overlay networks do not work"))
