@@ -210,9 +210,10 @@ class _Predictor:
         ]
         if fields := changed_fields(before, after):
             effects.insert(0, PredictedEffect(Action.CHANGE, "service", old.name, old.id, fields=fields))
-        if not rollback and previous and old.update is not None and old.update.state == "paused":
+        restores = rollback or is_rollback(self._request)  # a rollback may be sent as an ordinary update
+        if not restores and previous and old.update is not None and old.update.state == "paused":
             effects.append(PredictedEffect(Action.REMOVE, "previous spec", old.name, old.id, recoverable=True))
-        if (rollback or is_rollback(self._request)) and old.is_rolled_back:
+        if restores and old.is_rolled_back:
             effects.append(PredictedEffect(Action.REVERT, "service", old.name, old.id))
         return effects
 

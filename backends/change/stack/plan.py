@@ -98,8 +98,9 @@ def summary(
 
 
 def _exposure(compiled: Compiled) -> Iterator[str]:
-    if ports := [f"{effect.name} of {effect.owner}" for effect in compiled.effects if effect.action is Action.EXPOSE]:
-        yield f"Opens {listing(ports, 6)} to the network: Swarm ignores the loopback address in the file."
+    if ports := [effect for effect in compiled.effects if effect.action is Action.EXPOSE]:
+        names, services = listing([port.name for port in ports]), listing(sorted({port.owner for port in ports}))
+        yield f"Opens {names} to the network: Swarm ignores the loopback address that the file sets for {services}."
 
 
 def deployed(request: StackDeploy, compiled: Compiled) -> str:

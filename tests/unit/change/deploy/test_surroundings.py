@@ -35,7 +35,7 @@ async def test_a_loopback_port_needs_a_yes_until_it_is_open(shop, command):
     plan = await shop.send(f"{command} s")
     assert opened(plan) == ["5/tcp", "7001/tcp", "7002/udp", "7003/tcp", "7004/tcp", "7008/tcp", "7009/tcp"]
     assert plan.verdict is ConfirmationLevel.ASK
-    assert "7001/tcp of s_web" in plan.main[0]
+    assert "to the network: Swarm ignores the loopback address that the file sets for s_web" in plan.main[0]
     write(shop, {"ports": [*ports, "127.0.0.1:7007:7"]})
     assert opened((await shop.plan(f"{command} s")).plan) == ["7007/tcp"]
 
