@@ -198,9 +198,9 @@ class Composition:
         tracker = GuardTracker(self._config, spec, self._known_swarms)
 
         def update(session: Session) -> tuple[Session, Sequence[str]]:
-            if (found := tracker.update(cluster.snapshot.engine)) is None:
+            if (guards := tracker.update(cluster.snapshot.engine)) is None:
                 return session, ()
-            config, messages = found.config.inheriting(spec, found.others), list(found.problems)
+            config, messages = guards.config.inheriting(spec, guards.others), list(guards.problems)
             try:
                 policy = self._relay(config, spec, named=named)
             except UsageError as refused:
@@ -210,7 +210,7 @@ class Composition:
             banner = banner_of(spec, config, self._options)
             if banner.marked_by:
                 messages.append(f"This cluster is marked {banner.mark} by the context {banner.marked_by}.")
-            if not banner.readonly and (locked := [name for name in found.others if config.contexts[name].readonly]):
+            if not banner.readonly and (locked := [name for name in guards.others if config.contexts[name].readonly]):
                 messages.append(f"The context {locked[0]} is read-only, but this connection to its cluster is not.")
             session = dataclasses.replace(
                 session, mark=banner.mark, marked_by=banner.marked_by, readonly=banner.readonly, awaits_guards=False

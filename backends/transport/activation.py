@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import math
-import shlex
 import time
 from collections.abc import Awaitable, Callable
 
 from backends.api import Completed
 from backends.errors import BackendError, EngineStopped
+from backends.quoting import command_line
 
 #: Prints the state of the service that the socket ``$0`` activates, or nothing if there is none. It needs no root, and
 #: does not connect. ``systemd-socket-activate`` replaces itself with the service, so it exists only until then.
@@ -32,7 +32,7 @@ _GRACE = 1.0
 
 def state_command(socket: str) -> str:
     """Returns a shell command that prints ``service=STATE`` if a connection to ``socket`` can start a service."""
-    return f"sh -c {shlex.quote(_STATE)} {shlex.quote(socket)}"
+    return command_line("sh -c", _STATE, socket)
 
 
 class ActivationGate:

@@ -248,14 +248,14 @@ async def _with_swarm_guards(
     may_change = _makes_changes(args) or options.via_swarm or args.allow_helper
 
     def identify(engine: EngineInfo | None) -> Settings:
-        found = tracker.update(engine)
-        if found and (may_change or args.plan or args.command == "plan" or starts_links(cluster)):
-            for problem in found.problems:
-                if problem != found.config.readonly_reason or not may_change:  # otherwise the refusal says it
+        guards = tracker.update(engine)
+        if guards and (may_change or args.plan or args.command == "plan" or starts_links(cluster)):
+            for problem in guards.problems:
+                if problem != guards.config.readonly_reason or not may_change:  # otherwise the refusal says it
                     plain.print_message(problem)
-            for number, line in enumerate(found.script_warning()):
+            for number, line in enumerate(guards.script_warning()):
                 (plain.note if number else plain.print_message)(line)
-        return found.config if found else config
+        return guards.config if guards else config
 
     def on_change(_: object) -> None:
         identify(cluster.snapshot.engine)

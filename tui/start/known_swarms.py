@@ -15,7 +15,7 @@ from backends import folders
 from backends.model import EngineInfo
 
 
-class _Stored(msgspec.Struct):
+class _SeenIds(msgspec.Struct):
     version: Literal[1]
     addresses: dict[str, frozenset[str]] = {}
     swarms: dict[str, frozenset[str]] = {}
@@ -38,7 +38,7 @@ class KnownSwarms:
 
     def __init__(self) -> None:
         self._path = Path(folders.state(), "swarms.json")
-        self.seen = _Stored(1)
+        self.seen = _SeenIds(1)
         self.is_unreadable = False
         self.problem = ""
 
@@ -46,7 +46,7 @@ class KnownSwarms:
         """Reads the file, and adds that ``engine`` responds at ``addresses``. Leaves an unreadable file as it is."""
         self.is_unreadable, self.problem = False, ""
         try:
-            self.seen = msgspec.json.decode(self._path.read_bytes(), type=_Stored)
+            self.seen = msgspec.json.decode(self._path.read_bytes(), type=_SeenIds)
         except (FileNotFoundError, NotADirectoryError):
             pass
         except (OSError, ValueError, msgspec.DecodeError) as error:
@@ -60,7 +60,7 @@ class KnownSwarms:
         def updated(before: frozenset[str] | None) -> frozenset[str]:
             return ids.union([engine.id], before if before and before & ids else ())
 
-        self.seen = _Stored(
+        self.seen = _SeenIds(
             1,
             old.addresses | {address: updated(old.addresses.get(address)) for address in addresses},
             old.swarms | ({swarm_id: updated(old.swarms.get(swarm_id))} if swarm_id else {}),
