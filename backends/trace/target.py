@@ -21,6 +21,7 @@ from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
 from backends.trace.path import as_loss, no_source_port, unreachable_node_fault
 from backends.trace.repairs import repairs
 from backends.trace.report import PORT
+from backends.traffic.flow import is_loopback
 
 TASK, LISTENER = "task", "listener"
 CLOSES = "accepts connections, but closes them at once"
@@ -254,7 +255,7 @@ def check_listener(pair: Pair) -> HopOutcome:
     if _frozen(pair):
         return failed(LISTENER, _frozen_fault(pair))
     listeners = _listeners(target, pair)
-    usable = [one for one in listeners if not one.local.startswith("127.") and one.local != "::1"]
+    usable = [one for one in listeners if not is_loopback(one.local)]
     if usable and (call := pair.connection) is not None and call.result == "refused":
         return failed(LISTENER, refused_fault(pair, pair.address))
     if usable:

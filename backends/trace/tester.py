@@ -43,6 +43,7 @@ from backends.trace.evidence import (
     virtual,
 )
 from backends.trace.queries import follow_queries
+from backends.traffic.flow import is_loopback
 
 _Response = TypeVar("_Response", bound=msgspec.Struct)
 #: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
@@ -167,8 +168,8 @@ class Tester:
         listeners = [one for container in inside for one in container.sockets if one.state == "listening"]
         published = self._evidence.target.service.ports if self._evidence.target.service is not None else ()
         for protocol in (self._evidence.protocol, "udp"):
-            open_to = {one.port: not one.local.startswith("127.") for one in listeners if one.protocol == protocol}
-            ports = sorted(port for port, is_open in open_to.items() if is_open) or sorted(open_to)
+            bound = [one for one in listeners if one.protocol == protocol]
+            ports = sorted({one.port for one in bound if not is_loopback(one.local)} or {one.port for one in bound})
             ports = ports or [one.target for one in published if one.protocol == protocol]
             if ports:
                 self._evidence.protocol = protocol
