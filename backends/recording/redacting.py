@@ -59,7 +59,11 @@ class Redactor:
         """By service ID: the service, its secrets, and those together with the previous ones."""
 
     def __call__(self, value: T) -> T:
-        return cast("T", self._walk(masked(value, self.secrets(value))))
+        result = self._walk(masked(value, self.secrets(value)))
+        # The cached patterns tell quickly that most objects have no secret of their own.
+        if isinstance(value, msgspec.Struct) and service_id_of(value) not in self._known and result != value:
+            result = masked(result, secrets_of(value))
+        return cast("T", result)
 
     def note(self, services: Mapping[str, Service]) -> None:
         """Learns the secrets of the current services, to hide them in their tasks, containers and events too."""
@@ -76,12 +80,9 @@ class Redactor:
                 del self._known[id]
 
     def secrets(self, value: object) -> SecretValues:
-        """Returns the secrets of an object's service, or else its own."""
-        if known := self._known.get(value.key.id if isinstance(value, Alarm) else service_id_of(value)):
-            return known[2]
-        # The cached patterns tell quickly that most objects have no secret.
-        has_secret = isinstance(value, msgspec.Struct) and self._walk(value) != value
-        return secrets_of(value) | orphan_secrets(value) if has_secret else orphan_secrets(value)
+        """Returns the secrets of an object's service."""
+        known = self._known.get(value.key.id if isinstance(value, Alarm) else service_id_of(value))
+        return known[2] if known else orphan_secrets(value)
 
     def _walk(self, value: Any) -> Any:
         kind = type(value)

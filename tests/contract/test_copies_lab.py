@@ -332,12 +332,13 @@ async def test_non_utf8_name_round_trips(bench: Bench, tmp_path: Path) -> None:
 
 
 @pytest.fixture(scope="module")
-def with_secrets(lab: Lab) -> None:
+def with_secrets(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> None:
     """Starts ``box`` and ``bare`` (without programs) on every node, each with a secret and two configs."""
-    lab.manager.run("sh", "-c", "echo '{{.Service.Name}}' >/run/copy-value")
-    lab.manager.docker("secret", "create", "copy", "/run/copy-value")
-    lab.manager.docker("config", "create", "copy", "/run/copy-value")
-    lab.manager.docker("config", "create", "--template-driver=golang", "copy-template", "/run/copy-value")
+    value = tmp_path_factory.mktemp("secret") / "value"
+    value.write_text("{{.Service.Name}}\n")
+    lab.manager.docker("secret", "create", "copy", str(value))
+    lab.manager.docker("config", "create", "copy", str(value))
+    lab.manager.docker("config", "create", "--template-driver=golang", "copy-template", str(value))
     files = ("--secret=copy", "--config=src=copy,target=/run/a b", "--config=copy-template")
     options = ("-d", "--no-resolve-image", "--mode=global", "--stop-grace-period=0s", *files)
     lab.manager.docker("service", "create", "--name=box", *options, BOX, "sleep", "999")

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Changes, Container, Key, Kind, Snapshot, Value
+from backends.redaction import redacted_text
 from backends.state.projects import projects
 from backends.state.relations import relations
-from backends.state.secrets import redacted_in
+from backends.state.secrets import redacted_in, service_secrets
 from backends.state.severity import severity
 from tui.details.container import container_name, container_pane, container_state_line, container_status, is_past
 from tui.details.machines.access import is_stale
@@ -187,6 +188,13 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
     }
 
 
+def _command(row: ContainerRow, ctx: RenderContext) -> str:
+    container = row.container
+    if container.service_id in ctx.snapshot.services:  # much faster, since the service's secrets are cached
+        return redacted_text(service_secrets(container, ctx.snapshot).text(container.command))
+    return redacted_in(container, ctx.snapshot).command
+
+
 _COLUMNS: tuple[Column[ContainerRow], ...] = (
     name_column("name", "NAME", 24, _name, lambda r, ctx: r.name, narrow=18),
     node_column(10, lambda r: r.container.node_id),
@@ -194,9 +202,7 @@ _COLUMNS: tuple[Column[ContainerRow], ...] = (
     *metric_columns(lambda r: r.key, shown=4),
     image_column(24, lambda r: r.container.image, drop_order=2, sort_key="I", narrow=18),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", drop_order=1, sort_key="Y"),
-    text_column(
-        "command", "COMMAND", 24, lambda r, ctx: redacted_in(r.container, ctx.snapshot).command, "muted", wide=True
-    ),
+    text_column("command", "COMMAND", 24, _command, "muted", wide=True),
     text_column("ports", "PORTS", 12, lambda r, ctx: _ports(r), wide=True, sort_key="P"),
     Column("id", "ID", 12, lambda r, ctx: muted(r.container.id[:12]), lambda r, ctx: r.container.id, wide=True),
     text_column(
