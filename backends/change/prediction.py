@@ -15,12 +15,12 @@ from backends.change.names import find, find_image, find_network, find_node, fin
 from backends.change.predict import containers, other_tasks, swarm, tasks, volumes
 from backends.change.predict.capacity import contended, with_capacity
 from backends.change.predict.existing_data import with_missed_data
+from backends.change.predict.exposure import exposed
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import checked_service
 from backends.change.service.defaults import normalized
 from backends.change.service.requests import is_rollback
 from backends.change.spec import Spec, as_object, nested
-from backends.change.stack.loopback import exposed
 from backends.change.stack.requests import StackRemove
 from backends.change.steps import ApiCall, Compiled, filters, pulled_reference, query, segment
 from backends.model import Key, Kind, Network, Node, Service

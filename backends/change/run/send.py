@@ -20,6 +20,7 @@ from backends.change.run.settle import Reconnect, inconclusive_reason, poll_for_
 from backends.change.run.watch import is_watched
 from backends.change.service.changes import merge
 from backends.change.service.logins import registry_in, with_matching_login
+from backends.change.service.requests import is_rollback
 from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult
 from backends.change.verbs import verb_of
@@ -207,7 +208,8 @@ class _Sender:
                 if failed := await self._prepare(step.preparation, target):
                     return failed
                 # The version is now stale. ``_on_version_conflict`` renews it, unless someone else changed the spec.
-                step, target = replace(step, preparation=None), replace(target, before=step.preparation.body)
+                target = replace(target, before=step.preparation.body)
+                step = replace(step, preparation=None)
             ended = await self._observed(number, self._with_new_ids(step), target)
             if ended is not None:
                 return ended
@@ -377,14 +379,15 @@ class _Sender:
         renewed = replace(
             target, version=version, before=as_object(theirs), after=merged, previous=current.get("PreviousSpec")
         )
-        is_same_registry = registry_in(merged) == registry_in(target.after)
-        fresh = with_matching_login(fresh if is_same_registry else replace(fresh, headers={}), renewed)
-        takes_old_login = params.get("registryAuthFrom") == "previous-spec"
+        if (theirs, renewed.previous) != (target.before, target.previous):
+            is_same_registry = registry_in(merged) == registry_in(target.after)
+            fresh = with_matching_login(fresh if is_same_registry else replace(fresh, headers={}), renewed)
         restores_other = "rollback" in params and renewed.previous != target.previous
         if as_object(target.before) == as_object(theirs) and not restores_other:  # a rollout also bumps the version
             return fresh, renewed
         message = f"{target.name or target.kind} was changed by someone else in the meantime."
-        if len(self._compiled.writes) > 1 or takes_old_login:
+        # A rollback that is sent as an update cannot be merged: the spec that held its login is gone.
+        if len(self._compiled.writes) > 1 or (is_rollback(self._request) and "rollback" not in params):
             done = f"{len(self._done)} of {len(self._compiled.writes)} done, then stopped: " if self._done else ""
             hint = "Run it again: the plan shows what remains and what would be lost."
             return self._outcome(OutcomeState.CONFLICT, f"{done}{message}", hint=hint)

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 
 import yaml
 
 from backends.change.cli.flag_error import BadValue
-from backends.change.effects import Action, PredictedEffect
+from backends.change.predict.exposure import port_of
 from backends.change.service.ports import addressed_ports
-from backends.change.spec import Spec, nested
+from backends.change.spec import Spec
 from backends.change.stack.compose_file import ComposeFile
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import entries, member, members, text_of
@@ -49,7 +49,7 @@ def _long_syntax(node: yaml.Node, environ: Mapping[str, str]) -> Iterator[Spec]:
         return
     with suppress(BadValue):  # the docker CLI reports it
         address, ports = addressed_ports(estimated(text_of(node), environ))
-        yield from ({**_port_of("", port)._asdict(), "host_ip": address} for port in ports)
+        yield from ({**port_of("", port)._asdict(), "host_ip": address} for port in ports)
 
 
 def _is_loopback(text: str) -> bool:
@@ -58,23 +58,3 @@ def _is_loopback(text: str) -> bool:
     except ValueError:
         return text.lower() == "localhost"
     return (getattr(address, "ipv4_mapped", None) or address).is_loopback
-
-
-def _port_of(service: str, port: Spec) -> ServicePort:
-    protocol = str(port.get("Protocol") or "tcp").lower()
-    return ServicePort(service, str(port.get("PublishedPort") or ""), str(port.get("TargetPort")), protocol)
-
-
-def exposed(loopback: Collection[ServicePort], before: Spec, after: Spec) -> Iterator[PredictedEffect]:
-    """Predicts which ``loopback`` ports a service's new spec opens, or moves from its own nodes to all nodes."""
-    was_local, is_local = (
-        {
-            _port_of(spec.get("Name", ""), port): port.get("PublishMode") == "host"
-            for port in nested(spec, "EndpointSpec", "Ports") or ()
-        }
-        for spec in (before, after)
-    )
-    for port in is_local:
-        if port in loopback and (port not in was_local or (was_local[port] and not is_local[port])):
-            name = f"{port.published or port.target}/{port.protocol}"
-            yield PredictedEffect(Action.EXPOSE, "port", name, owner=port.service)

@@ -28,12 +28,13 @@ async def test_a_rollback_becomes_an_update_with_the_previous_login(shop, line):
     expected = copy.deepcopy(service["Spec"])
     expected["TaskTemplate"]["Placement"] = {}
     await shop.send(CONSTRAIN)
-    plan = await shop.send(line)
-    [write] = plan.compiled.writes
+    prepared = await shop.plan(line)
+    shop.world.changed("service", service)  # a rollout bumps the version, so the request is renewed
+    [write] = (await shop.harness.changer.submit(prepared)).done
     assert write.parsed.params.keys() == {"version", "registryAuthFrom"}
     assert write.parsed.params["registryAuthFrom"] == "previous-spec"
     assert service["Spec"] == expected
-    assert "could crash the managers" in plan.warnings[-1]
+    assert "could crash the managers" in prepared.plan.warnings[-1]
 
 
 @pytest.mark.parametrize("old_task_has_placement", [False, True])

@@ -6,8 +6,9 @@ from dataclasses import replace
 import pytest
 
 from backends.change.plan import ConfirmationLevel
+from backends.change.predict.exposure import exposed
 from backends.change.stack.compose_file import ComposeFile
-from backends.change.stack.loopback import exposed, loopback_ports, written_ports
+from backends.change.stack.loopback import loopback_ports, written_ports
 from backends.change.stack.remains import read_remains
 from backends.change.steps import ApiCall
 from tests.unit.change.deploy.support import DEPLOY, needs_compose
