@@ -32,6 +32,8 @@ LABEL_WIDTH = 12
 FULL_TABLE_WIDTH = 90
 #: Maximum number of rows for one message about a stack. Such messages may list many services or end with a command.
 _STACK_ROWS = 20
+#: Maximum number of rows for any other warning, which may end with its fix.
+_WARNING_ROWS = 8
 
 
 def plan_rows(plan: Plan, cells: int, *, with_command: bool = True) -> list[Line]:
@@ -42,7 +44,7 @@ def plan_rows(plan: Plan, cells: int, *, with_command: bool = True) -> list[Line
         *_summary(plan, cells),
         *_listed_below(plan, cells),
         *_errors(plan, cells),
-        *_warnings([text for text in plan.all_warnings if text not in plan.footnotes], cells, limit or 3),
+        *_warnings([text for text in plan.all_warnings if text not in plan.footnotes], cells, limit or _WARNING_ROWS),
         *_notes(plan, cells),
         *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
         *_volumes(lost_volumes(plan.effects), cells),
@@ -123,7 +125,7 @@ def _notes(plan: Plan, cells: int) -> list[Line]:
     return [((row, "muted"),) for text in notes for row in wrap(text, cells, limit=2)]
 
 
-def _warnings(texts: Sequence[str], cells: int, limit: int = 3) -> list[Line]:
+def _warnings(texts: Sequence[str], cells: int, limit: int = _WARNING_ROWS) -> list[Line]:
     out: list[Line] = [BLANK] if texts else []
     if len(texts) > 1:
         out.append(line(bullet("look"), (f"{len(texts)} warnings", "strong bold")))

@@ -48,7 +48,9 @@ def _text(request: SingleTargetRequest, index: int) -> str:
 
 
 def _done(request: SingleTargetRequest, compiled: Compiled) -> str:
-    return _text(request, 1) if compiled.writes else plan.image_doubt(compiled) or _text(request, 2)
+    if not compiled.writes and (doubt := plan.image_doubt(compiled)):
+        return f"is unchanged; {doubt}"
+    return _text(request, 1 if compiled.writes else 2)
 
 
 def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:

@@ -234,10 +234,12 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Dia
     if had_digest and short_image(old) == use.image:
         message += " under its tag. The update removes the digest"
         fix = _keep_digest(use, compiled)
+    elif lacking and not is_nowhere and "@" not in use.image:
+        fix = f"load the image there, or {fix}"
     stops_first = use.running and not use.keeps_tasks and nested(use.spec, "UpdateConfig", "Order") != "start-first"
     if stops_first:
         harm = "go down" if len(use.running) == 1 else "lose replicas"
-        message += f". Unless a pull succeeds, the service {'will' if is_nowhere else 'may'} {harm}"
+        message = f"the service {'will' if is_nowhere else 'may'} {harm} unless a pull succeeds, because {message}"
     # The nodes may have a login or a route that the lookup lacked. A digest shows that the lookup used to work.
     has_worked = stops_first and had_digest and registry_in(use.before) == registry_in(use.spec)
     is_certain = {

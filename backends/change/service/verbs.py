@@ -33,6 +33,8 @@ def _updated(request: ServiceUpdate, compiled: Compiled) -> str:
     options = request.options
     if options.flag("rollback"):
         return "rolled back"
+    if compiled.outdated:
+        return "updated (except for its image)"
     if "image" in options:
         return f"updated to {short_image(options.text('image'))}"
     return "restarted" if options.flag("force") and len(options.items) == 1 else "updated"

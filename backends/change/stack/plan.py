@@ -112,7 +112,9 @@ def deployed(request: StackDeploy, compiled: Compiled) -> str:
             return (
                 f"deployed (except for the image of {listing(compiled.outdated)})" if compiled.outdated else "deployed"
             )
-        return image_doubt(compiled) or "already matches the file; nothing changes"
+        if doubt := image_doubt(compiled):
+            return f"has the file's settings, but {doubt}; nothing changes"
+        return "already matches the file; nothing changes"
     names = listing(compiled.ignored)
     if compiled.writes:
         return f"deployed (except for the settings of {names})"
@@ -120,13 +122,13 @@ def deployed(request: StackDeploy, compiled: Compiled) -> str:
 
 
 def image_doubt(compiled: Compiled) -> str:
-    """Returns the result of a stack command that sends nothing, if the right images may not be running; else ``""``."""
+    """Returns a clause that says why a stack may not run the right images; empty if there is no such reason."""
     if compiled.outdated:
-        return f"is unchanged, but an old image still runs in {listing(compiled.outdated)}"
+        return f"an old image still runs in {listing(compiled.outdated)}"
     if compiled.unverified:
-        return f"is unchanged; the image of {listing(sorted(compiled.unverified))} was not checked"
+        return f"the image of {listing(sorted(compiled.unverified))} was not checked"
     if tags := sorted(image for image in compiled.unresolved if "@" not in image):
-        return f"is unchanged; {listing(tags)} could not be compared with a registry"
+        return f"{listing(tags)} could not be compared with a registry"
     return ""
 
 
