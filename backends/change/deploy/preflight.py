@@ -101,9 +101,9 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
             sources.setdefault(node.id, set()).update(each.binds)
     results = await query_nodes(sources, partial(has_bind_source, inspector))
     problems = [
-        (each.service.name, *found)
+        (each.service.name, problem, keys)
         for each in services
-        for found in chain(_values(each), _placement(each), _mounts(each, results))
+        for problem, keys in chain(_values(each), _placement(each), _mounts(each, results))
     ]
     compiled, of_images = await check_images(compiled, inspector)
     problems += [(name, problem, ("image",)) for name, problem in of_images]

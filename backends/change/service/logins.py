@@ -15,7 +15,7 @@ from backends.api import Json
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.image_reference import registry_of
 from backends.change.spec import as_object, image_of
-from backends.change.steps import ApiCall, Compiled, SpecChange, query
+from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.state.wording import listing
 
 
@@ -49,7 +49,7 @@ def with_matching_login(step: ApiCall, target: SpecChange) -> ApiCall:
         params["registryAuthFrom"] = "previous-spec"
     elif moves:
         step = replace(step, headers={"X-Registry-Auth": ANONYMOUS})
-    return replace(step, path=f"{target.base_path}/update{query(**params)}")
+    return replace(step, path=target.update_path(**params))
 
 
 def with_matching_logins(compiled: Compiled) -> Compiled:

@@ -10,6 +10,7 @@ from backends.change.cli.image_reference import registry_of
 from backends.change.spec import Spec
 from backends.change.steps import Recorder, image_segments
 from backends.errors import ApiError, BackendError, TimedOut
+from backends.quoting import command_line
 from backends.redaction import redacted_text
 
 #: In seconds. A registry can be slow, but an unresponsive one must not block a change forever.
@@ -52,9 +53,9 @@ def failure_reason(image: str, error: BackendError, *, sends_login: bool) -> str
 
 def failure_fix(image: str, error: BackendError, *, sends_login: bool) -> str:
     """Returns what to do about a failed registry lookup, as a sentence fragment."""
-    login = f"run docker login {registry_of(image)}" + ("" if sends_login else " and add --with-registry-auth")
+    login = command_line("docker login", registry_of(image)) + ("" if sends_login else " and add --with-registry-auth")
     return {
-        LookupFailure.DENIED: f"{login}, or correct the name",
+        LookupFailure.DENIED: f"run {login}, or correct the name",
         LookupFailure.MISSING: "correct the name or the tag, or push the image",
     }.get(LookupFailure.of(error), "try again when the registry is available")
 
