@@ -317,3 +317,9 @@ volumes: {data: {driver_opts: {o: size=1m}}}
             result = await project.changer.follow(prepared, await project.done(prepared), (), print)
             assert "network neu_back and volume neu_data" in result.message
             assert "matches the file" not in result.message + prepared.plan.message
+
+
+async def test_the_clis_log_lines_become_plain_warnings(tmp_path: Path) -> None:
+    async with _project(tmp_path) as project:
+        text = "version: '3.8'\nservices:\n  web: {image: nginx, ports: ['127.0.0.1:8099:80']}\n"
+        assert "level=" not in " ".join((await project.planned(text=text)).plan.warnings)

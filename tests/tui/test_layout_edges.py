@@ -13,6 +13,7 @@ from backends.state.findings import findings
 from backends.state.wording import count_of
 from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
+from tests.tui.test_changing_app import stage
 from tests.unit.tables.tables_world import NOW, render_context, world
 from tui import tabs
 from tui.details.blocks import Block, flow, side_by_side
@@ -227,3 +228,12 @@ def test_the_last_tab_names_the_first_view_behind_it(view: str) -> None:
 )
 def test_a_count_never_exceeds_its_total(count: int, desired: int, expected: str) -> None:
     assert count_of(count, desired, "running") == expected
+
+
+async def test_a_toast_stays_on_screen_when_the_terminal_shrinks() -> None:
+    async with stage() as s:
+        s.app.workspace.show_toast("still readable", "warn")
+        await s.see("still readable")
+        await s.pilot.resize_terminal(60, 16)
+        await s.until(lambda: s.app.main.toast.region.bottom <= 16, "the toast on screen")
+        await s.see("still readable")

@@ -98,6 +98,7 @@ class MainScreen(SteadyScreen):
         self.pane_layout = layout(width, height, self.detail_size)
         self.show_bars(True)
         self.workspace.fit()
+        self.toast.fit()
 
     def show_bars(self, shown: bool) -> None:
         """Shows or hides the header and the tab bar. They are hidden while a shell or log pane fills the screen.

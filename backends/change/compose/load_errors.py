@@ -15,13 +15,13 @@ from backends.change.compose.variables import SecretMask, VariableUse
 from backends.change.stack.compose_file import SERVICE_KEYS, TOP_KEYS
 from backends.change.stack.compose_only import COMPOSE_KEYS, FORBIDDEN_KEYS, SERVICE_PATH
 from backends.change.stack.env_file import env_entries
+from backends.change.stack.intercept import LOG_LINE
 from backends.change.stack.interpolation import estimated, nested_substitutions, substitutions
 from backends.change.stack.invisible import invisible_cause
 from backends.change.stack.yaml_tree import KeyPath, member, text_of
 from backends.redaction import redacted_text
 
 _MAX_SHOWN = 500
-_LOG_LINE = re.compile(r'time="[^"]*" level=(\w+) msg="(.*)"')
 _PATH = re.compile(
     r"\b(?:services|networks|volumes|secrets|configs|include|name|version)"
     r"(?:[.\[][^\s:']*+|(?= (?:must|[Aa]dditional)))"
@@ -77,13 +77,13 @@ def compose_warnings(messages: str) -> Iterator[str]:
     Warnings about unset variables are skipped, because dnet-tui reports those variables itself, with a line number.
     Warnings that do not matter for a stack are skipped too, such as "``version`` is obsolete".
     """
-    for level, text in dict.fromkeys(_LOG_LINE.findall(messages)):
+    for level, text in dict.fromkeys(LOG_LINE.findall(messages)):
         if level == "warning" and not re.search(r"variable is not set|obsolete|external\.name|YAML 1\.2", text):
             yield redacted_text(text.replace('\\"', '"'))[:_MAX_SHOWN]
 
 
 def load_error(messages: str, sources: ProjectSources, uses: Sequence[VariableUse]) -> FlagError:
-    text = " ".join(_LOG_LINE.sub(lambda line: "" if line[1] == "warning" else line[2], messages).split())
+    text = " ".join(LOG_LINE.sub(lambda line: "" if line[1] == "warning" else line[2], messages).split())
     if re.search(r"unknown (?:shorthand )?flag|Usage:|No such command", text):
         return FlagError("This version of Docker Compose is too old", "compose-file", suggestion=INSTALL)
     mask = SecretMask(uses, sources, {})

@@ -30,7 +30,7 @@ from backends.change.service.registry import LookupFailure, failure_fix, failure
 from backends.change.spec import Spec, as_object, image_of, nested, replicas
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
-from backends.change.stack.intercept import CliRequest, docker_cli, run_docker
+from backends.change.stack.intercept import LOG_LINE, CliRequest, docker_cli, run_docker
 from backends.change.stack.last_deploy import LastDeploy, deploy_record, load_deploy, save_deploy
 from backends.change.stack.limits import check_referenced_files, checked_file
 from backends.change.stack.loopback import loopback_ports, written_ports
@@ -246,6 +246,7 @@ async def intercept(
         await responder.close()
     # The CLI wraps long messages and ends each with a blank line.
     lines = "\n".join(line for line in result.stderr.splitlines() if not line.startswith(_IGNORED_LINES))
+    lines = LOG_LINE.sub(r"\n\2\n", lines)
     cli_messages = [text for text in dict.fromkeys(" ".join(t.split()) for t in re.split(r"\n\s*\n", lines)) if text]
     if result.code:
         raise BadCommand(locate(" ".join(cli_messages) or f"docker exited with code {result.code}"))

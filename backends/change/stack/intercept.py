@@ -20,6 +20,8 @@ from backends.transport.private import PrivateDirectory
 
 #: Variables that would make the CLI use TLS or another API version. No flag overrides them.
 _CONNECTION_VARIABLES = ("DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
+#: A line that the docker CLI or Compose logs, with its level and message.
+LOG_LINE = re.compile(r'time="[^"]*" level=(\w+) msg="(.*)"')
 
 
 @dataclass(frozen=True, slots=True)
