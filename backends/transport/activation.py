@@ -7,6 +7,7 @@ starts the engine again. So does a connection made while the engine is shutting 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import time
 from collections.abc import Awaitable, Callable
@@ -19,8 +20,11 @@ from backends.quoting import command_line
 #: does not connect. ``systemd-socket-activate`` replaces itself with the service, so it exists only until then.
 _STATE = (
     '[ -S "$0" ] || exit; '
-    'systemctl list-sockets --no-legend --full "*docker*" | while read -r path unit service rest; do '
-    '[ "$path" -ef "$0" ] && echo "service=$(systemctl is-active "$service")"; done; '
+    'state=$(systemctl list-sockets --no-legend --full "*docker*" | while read -r path unit service rest; do '
+    '[ "$path" -ef "$0" ] && systemctl is-active "$service"; done); '
+    # A dockerd that was started by hand has replaced systemd's socket.
+    'case $state in inactive|failed) grep -qsx dockerd "/proc/$(cat "${0%/*}/docker.pid")/comm" && exit;; esac; '
+    '[ -z "$state" ] || { echo "service=$state"; exit; }; '
     'for comm in $(grep -lsx systemd-socket- /proc/[0-9]*/comm); do tr "\\0" "\\n" <"${comm%comm}cmdline" | '
     'while read -r word; do [ "${word#--listen=}" -ef "$0" ] && echo service=inactive; done; done'
 )
@@ -44,7 +48,7 @@ class ActivationGate:
         self.may_start = True
         """Whether the user asked for the next attempt to connect, which may then start the engine as docker would."""
         self._socket = ""
-        self._is_stopped = False
+        self._is_stopped = self._has_unit = False
         self._may_activate = True
         self._unchecked_until = self._checked_at = -math.inf
         self._checking = asyncio.Lock()
@@ -75,13 +79,13 @@ class ActivationGate:
         asked = time.monotonic()
         async with self._checking:
             if self._checked_at <= asked:  # concurrent callers share one answer
-                try:
+                with contextlib.suppress(BackendError, TimeoutError):  # the last answer still counts
                     async with asyncio.timeout(_TIMEOUT):
                         output = (await self._run(state_command(self._socket))).stdout
                     self._is_stopped = not _STOPPED.isdisjoint(output.split())
-                except (BackendError, TimeoutError):
-                    output = b""  # an engine that was stopped still counts as stopped
-                self._may_activate, self._checked_at = b"service=" in output, time.monotonic()
+                    self._has_unit = b"service=" in output
+                # Where the command has never found a unit, a failure must not delay each further stream.
+                self._may_activate, self._checked_at = self._has_unit, time.monotonic()
         if self._is_stopped:
             raise EngineStopped(
                 "The engine is stopped, and connecting would start it (docker.socket).",

@@ -247,7 +247,9 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Dia
         LookupFailure.DENIED: not use.uses_stored_login,
         LookupFailure.RATE_LIMIT: has_worked and has_login(use.headers),
         LookupFailure.OUTAGE: has_worked,
-    }.get(cause)
+        LookupFailure.CERTIFICATE: has_worked,
+        LookupFailure.OTHER: False,  # a proxy in front of the engine may have refused only the lookup
+    }[cause]
     flag = "with-registry-auth" if cause is LookupFailure.DENIED and not sends_login else ""
     yield (error if is_nowhere and is_certain and use.spec != use.before else warning)(message, flag, fix)
 

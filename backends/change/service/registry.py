@@ -20,13 +20,14 @@ _TIMEOUT = 30.0
 class LookupFailure(Enum):
     """Why a registry did not return an image's digest. Each value matches the engine's error messages for that cause.
 
-    The HTTP status is ambiguous: a proxy in front of the engine may return 403 or 404 too.
+    The first match counts. The HTTP status is ambiguous: a proxy in front of the engine may return 403 or 404 too.
     """
 
     RATE_LIMIT = r"toomanyrequests|too many requests|rate limit|(?:HTTP|status:?) 429"
-    DENIED = r"denied:|access denied|unauthorized|no basic auth credentials|insufficient_scope"
+    DENIED = r"denied:|access denied|unauthorized|no basic auth credentials|insufficient_scope|: 403 Forbidden"
     MISSING = r"manifest unknown|name unknown|no such manifest|: not found"
-    OUTAGE = r"dial tcp|read tcp|timeout\b|deadline exceeded|\bEOF\b|(?:HTTP|status:?) 5\d\d"
+    CERTIFICATE = r"x509:"
+    OUTAGE = r"dial tcp|read tcp|timeout\b|deadline exceeded|\bEOF\b|(?:HTTP|status|:) 5\d\d\b"
     OTHER = ""
 
     @classmethod
@@ -46,6 +47,7 @@ def failure_reason(image: str, error: BackendError, *, sends_login: bool) -> str
         LookupFailure.RATE_LIMIT: f"the rate limit of {registry} is reached",
         LookupFailure.DENIED: f"{registry} denies access {access}, or has no such repository",
         LookupFailure.MISSING: f"{registry} has no such image",
+        LookupFailure.CERTIFICATE: f"the certificate of {registry} is not valid ({text.partition('x509: ')[2][:80]})",
         LookupFailure.OUTAGE: f"{registry} cannot be reached ({detail})",
         LookupFailure.OTHER: f"the request to {registry} failed ({text[:200]})",
     }[LookupFailure.of(error)]
@@ -57,6 +59,7 @@ def failure_fix(image: str, error: BackendError, *, sends_login: bool) -> str:
     return {
         LookupFailure.DENIED: f"run {login}, or correct the name",
         LookupFailure.MISSING: "correct the name or the tag, or push the image",
+        LookupFailure.CERTIFICATE: "renew the certificate, or add its CA to /etc/docker/certs.d",
     }.get(LookupFailure.of(error), "try again when the registry is available")
 
 

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -159,3 +159,29 @@ async def test_real_activator_that_takes_over_the_socket(tmp_path: Path, monkeyp
     finally:
         activator.kill()
         await activator.wait()
+
+
+async def test_one_failed_check_does_not_end_the_checks() -> None:
+    answers = [Mock(stdout=b"service=active"), TimeoutError(), Mock(stdout=b"service=inactive")]
+    gate = activation.ActivationGate(AsyncMock(side_effect=answers))
+    await gate.before_open("d.sock")
+    gate.distrust()
+    await gate.before_dial()
+    await gate.before_dial()
+    with pytest.raises(EngineStopped):
+        await gate.before_dial()
+
+
+async def test_an_engine_started_by_hand_is_not_stopped(link: NodeLink, systemd: Systemd, tmp_path: Path) -> None:
+    systemd.state.write_text("failed")
+    (tmp_path / "dockerd").symlink_to("/bin/sh")
+    dockerd = await asyncio.create_subprocess_exec(tmp_path / "dockerd", stdin=subprocess.PIPE)
+    (tmp_path / "docker.pid").write_text(str(dockerd.pid))
+    try:
+        await link.open()
+        await link.open()
+    finally:
+        dockerd.kill()
+        await dockerd.wait()
+    with pytest.raises(EngineStopped):
+        await link.open()

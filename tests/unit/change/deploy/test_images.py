@@ -21,7 +21,10 @@ DEPLOY, ROLLBACK = "dnet-tui deploy", "dnet-tui rollback s"
 A, B = "a.test/app:1", "b.test/app:1"
 DOWN = ApiError('Get "http://a.test/v2/": dial tcp 127.0.0.1:80: connect: connection refused', status=500)
 DENIED = ApiError("unauthorized: authentication required", status=401)
+EXPIRED = ApiError('Get "https://a.test/v2/": x509: certificate has expired', status=500)
 CAUSES = {
+    "the certificate of a.test is not valid (certificate has expired)": EXPIRED,
+    "a.test cannot be reached (502 Bad Gateway)": ApiError("HEAD /v2/app/manifests/1: 502 Bad Gateway", status=500),
     "a.test cannot be reached (connection refused)": DOWN,
     "the rate limit of a.test is reached": ApiError("toomanyrequests: pull rate limit reached", status=500),
     "a.test denies access without a login": DENIED,
@@ -117,7 +120,8 @@ async def test_a_failed_lookup_does_not_take_a_service_down(scene):
     assert not (await scene.plan(f"{docker} --resolve-image changed")).changes
     # AND a tag that no node has is refused
     scene.write("a.test/app:2")
-    assert "the service will go down" in (await scene.plan())[0].message
+    for scene.failure in (DOWN, EXPIRED):
+        assert "the service will go down" in (await scene.plan())[0].message
     # AND other changes keep the digest and the stored login
     scene.write(A, V="2")
     scene.failure = DENIED
