@@ -11,6 +11,7 @@ from backends.cluster_api import Cluster
 from backends.errors import Conflict, NotFound
 from backends.files.access import ContainerFiles
 from backends.files.folder import Entry, entry_of
+from backends.files.swarm_files import SECRETS_FOLDER
 from backends.files.tree import CopyProgress, Item
 from backends.files.writing import Confirm, Overwrite, check_writable, put, refuse_risk
 from backends.model import Container
@@ -51,6 +52,15 @@ async def read_content(
 ) -> FileContent:
     """Reads up to ``max_bytes`` of a file. Raises ``BackendError``."""
     return await read_file(await ContainerFiles.open(cluster, container), path, max_bytes)
+
+
+async def read_unless_secret(cluster: Cluster, container: Container, path: str, max_bytes: int) -> FileContent | None:
+    """Like ``read_content``, but returns ``None`` for a file that is, or may be, a mounted secret."""
+    files = await ContainerFiles.open(cluster, container)
+    path = await files.resolve(path)
+    mounted = files.swarm_files.get(path)
+    is_secret = not mounted.config_id if mounted else path.startswith(f"{SECRETS_FOLDER}/")
+    return None if is_secret else await read_file(files, path, max_bytes)
 
 
 async def read_for_editing(cluster: Cluster, container: Container, path: str) -> FileContent:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 from backends.fake.routes.execs import files_of
+from backends.files.swarm_files import SwarmFile
+from backends.model import Key, Kind
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
+from tui.locations import Location
 from tui.tables.files import file_key
 
 
@@ -57,6 +61,22 @@ async def test_directory_is_browsed_and_a_file_shown() -> None:
         # WHEN the user goes up THEN the cursor is on the folder left
         await s.pilot.press("escape", "backspace")
         await s.see("toolbox › / ")
+
+
+@pytest.mark.parametrize("folder", ["/run/secrets", "/srv"])
+async def test_a_secret_is_shown_only_when_opened(folder: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("backends.files.access.files_of_task", AsyncMock(return_value={"/srv/db": SwarmFile()}))
+    async with stage("containers") as s:
+        host = s.server.api.host
+        container = next(c for c in host.containers.values() if "." in c["Name"] and c["State"]["Running"])
+        files_of(s.server.api, container).write(f"{folder}/db", "Hunter2xyz")
+        s.app.workspace.go(Location("files", (Key(Kind.CONTAINER, container["Id"]),), argument=folder))
+        await s.until(lambda: file_key("db") in s.app.workspace.page.table.keys, "the listing")
+        s.app.workspace.page.table.move_to(file_key("db"))
+        await s.see("Secret: press")
+        assert "Hunter2xyz" not in screen_text(s.app)
+        await s.pilot.press("enter")
+        await s.see("Hunter2xyz")
 
 
 @pytest.mark.parametrize("columns", [120, 100, 70])

@@ -13,7 +13,14 @@ from typing import Protocol
 
 from backends.api import Interest
 from backends.errors import BackendError
-from backends.files.editing import FileChanged, FileContent, read_content, read_for_editing, write_content
+from backends.files.editing import (
+    FileChanged,
+    FileContent,
+    read_content,
+    read_for_editing,
+    read_unless_secret,
+    write_content,
+)
 from backends.files.folder import Entry, Folder, list_folder
 from backends.files.journaling import copy_line, journaled
 from backends.files.writing import Declined
@@ -61,6 +68,8 @@ class FilesPage(ListPage):
         self._folder: Folder | None = None
         self._problem = ""
         self._content: tuple[str, FileContent | str] | None = None
+        self._opened: Entry | None = None
+        """The file that the user has asked to see. Only then is a secret shown."""
         self._list_task = TaskSlot()
         self._preview_task = TaskSlot()
         self._page_actions |= {
@@ -175,6 +184,7 @@ class FilesPage(ListPage):
     def _start_preview(self, max_bytes: int) -> None:
         """Starts fetching up to ``max_bytes`` of the selected file for the preview."""
         entry: Entry | None = self.table.cursor_row
+        self._opened = entry if max_bytes == OPEN_BYTES or entry is self._opened else None
         cached = self._content_of(entry) if entry is not None else None
         enough = isinstance(cached, FileContent) and (cached.is_complete or len(cached.data) >= max_bytes)
         if entry is None or not entry.is_file or enough:
@@ -182,14 +192,13 @@ class FilesPage(ListPage):
         self._preview_task.replace(self.ui.start_task(self._read_preview(entry, max_bytes), "file"))
 
     async def _read_preview(self, entry: Entry, max_bytes: int) -> None:
-        content: FileContent | str
+        content: FileContent | str | None
+        read = read_content if entry is self._opened else read_unless_secret
         try:
-            content = await read_content(
-                self.ui.cluster, await self._container(self.location), self._path(entry), max_bytes
-            )
+            content = await read(self.ui.cluster, await self._container(self.location), self._path(entry), max_bytes)
         except BackendError as error:
             content = str(error)
-        self._content = (entry.name, content)
+        self._content = (entry.name, content or f"Secret: press {self.ui.keymap.key('files.open')} to show it.")
         self.show_detail()
 
     def _path(self, entry: Entry) -> str:
