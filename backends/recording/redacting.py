@@ -19,6 +19,7 @@ from backends.recording.values import MAX_FLOAT, MAX_INT
 from backends.redaction import (
     HIDDEN,
     NO_SECRETS,
+    RedactionCache,
     SecretValues,
     is_secret_name,
     masked,
@@ -54,15 +55,16 @@ class Redactor:
         self._is_secret_name = lru_cache(_CACHED)(is_secret_name)
         self._arguments = lru_cache(_CACHED)(_arguments)
         self._secret_fields: Callable[[type], tuple[str, ...]] = cache(_secret_fields)
+        self._cache = RedactionCache()
         self._services: Mapping[str, Service] = {}
         self._known: dict[str, tuple[Service, SecretValues, SecretValues]] = {}
         """By service ID: the service, its secrets, and those together with the previous ones."""
 
     def __call__(self, value: T) -> T:
-        result = self._walk(masked(value, self.secrets(value)))
+        result = self._walk(masked(value, self.secrets(value), self._cache))
         # The cached patterns tell quickly that most objects have no secret of their own.
         if isinstance(value, msgspec.Struct) and service_id_of(value) not in self._known and result != value:
-            result = masked(result, secrets_of(value))
+            result = masked(result, secrets_of(value, cache=self._cache), self._cache)
         return cast("T", result)
 
     def note(self, services: Mapping[str, Service]) -> None:
@@ -73,7 +75,7 @@ class Redactor:
         for id, service in services.items():
             seen, old, both = self._known.get(id, (None, NO_SECRETS, NO_SECRETS))
             if seen is not service and seen != service:
-                new = secrets_of(service)
+                new = secrets_of(service, cache=self._cache)
                 self._known[id] = service, new, both if new == old else new | old
         if len(self._known) > len(services) + _MAX_REMOVED:
             for id in [id for id in self._known if id not in services][: -_MAX_REMOVED // 2]:

@@ -4,6 +4,7 @@
 ``objects`` applies both to a whole Docker object. Use ``redacted`` whenever there is such an object.
 """
 
+from backends.redaction.objects import RedactionCache as RedactionCache
 from backends.redaction.objects import masked as masked
 from backends.redaction.objects import redacted as redacted
 from backends.redaction.objects import redacted_map as redacted_map

@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import filterfalse
 from urllib.parse import quote, unquote
 from zlib import crc32
 
 import msgspec
 
-from backends.redaction.patterns import HIDDEN, redacted_text
+from backends.redaction.ordinary import COMMON, FIXED_MESSAGE, is_docker_word, is_setting
+from backends.redaction.patterns import HIDDEN, is_secret_name, redacted_text
 
 #: The service label in which a deploy lists the fingerprints of secrets. Its name makes its own value a secret.
 FINGERPRINTS_LABEL = "dnet-tui.secret-fingerprints"
@@ -18,23 +20,10 @@ MAX_FINGERPRINTS = 32
 _FINGERPRINT = re.compile(r"\bv1:([1-9]\d{0,6}):[0-9a-f]{8}\b")
 #: How many characters at the start of a secret go into its fingerprint.
 _FINGERPRINTED = 64
-#: A shorter secret is hidden only as a whole word.
-_MIN_WITHIN_WORD = 8
-#: Values that would match by chance: short ones, numbers, durations, paths, variables, switches and product names.
-_COMMON = re.compile(
-    r".{0,3}|\d{1,5}[a-z]{0,2}|\W++|-----[A-Z ]++-*+|(?-i:(?>(?:/[a-z_.-]++\d?)+)/?|\$\{?[A-Z_]++\}?)|/run/secrets/.*"
-    r"|true|false|none|null|(?:en|dis)abled?|required?|optional|default|auto|always|never|strict|basic|bearer|trust"
-    r"|file|local(?:host)?|https?|admin|root|user|guest|test|example|pass(?:word)?|secret|token|cookie|database"
-    r"|postgres(?:ql)?|pgsql|mysql|mariadb|sqlite|mongo(?:db)?|redis|rabbitmq|docker|ldap|oidc|oauth2?",
-    re.IGNORECASE,
-)
-#: Names of settings that concern a secret without holding it: ``PASSWORD_FILE``, ``SESSION_DOMAIN``, ``AUTH_URL``.
-_ABOUT_SECRET = re.compile(
-    r"[_.-](?:file|path|dir|name|user(?:name)?|host|domain|port|(?<!hook.)ur[li]|address|endpoint|issuer|realm|type|mode"
-    r"|method|driver|provider|backend|prefix|algorithm|timeout|ttl|lifetime|length|size|version|enabled|rule|service"
-    r"|entrypoints|middlewares|certresolver|fingerprints)$",
-    re.IGNORECASE,
-)
+#: A shorter secret of only letters or only digits is hidden only as a whole word.
+_MIN_WITHIN_WORD = 6
+#: The variable or long option whose value follows.
+_NAME_BEFORE = re.compile(r"""(?<![\w.-])(?:([\w.-]++)=|(--[\w.-]++) )["']?\Z""")
 #: Joins the arguments of a command, none of which can contain it.
 _NEXT = "\0"
 _GAP = r"""[\s\0'"]++"""
@@ -70,29 +59,42 @@ class SecretValues(msgspec.Struct, frozen=True):
     @classmethod
     def of(cls, variables: Iterable[tuple[str, str]]) -> SecretValues:
         """Returns the values of secret variables, which are given as (name, value)."""
-        return cls(_spellings(value for name, value in variables if not _ABOUT_SECRET.search(name)))
+        return cls(_spellings(value for name, value in variables if not is_setting(name, value)))
 
     @classmethod
     def found_in(cls, samples: Sequence[Sample], public: Collection[str] = ()) -> SecretValues:
         """Collects what the patterns have hidden in ``samples``, except for the words in ``public``."""
-        changed = [pair for sample in samples for pair in zip(*sample, strict=True) if pair[0] != pair[1]]
+        changed = [
+            (text, shown[at], texts[at - 1] if at else "")
+            for texts, shown in samples
+            if texts != shown
+            for at, text in enumerate(texts)
+            if text != shown[at]
+        ]
         if not changed:
             return NO_SECRETS
-        labels = (text for text, _ in changed if text.startswith(f"{FINGERPRINTS_LABEL}="))
+        labels = (text for text, _, _ in changed if text.startswith(f"{FINGERPRINTS_LABEL}="))
         fingerprints = frozenset(each for label in labels for each in fingerprints_in(label))
         visible = [_NEXT.join(shown) for _, shown in samples]
-        found = {secret for pair in changed for secret in _secrets_in(*pair) if secret not in public}
+        found = {secret for each in changed for secret in _secrets_in(*each) if secret not in public}
         values = _spellings(found.union(*(_matching(text, fingerprints) for text in visible)))
         places = dict.fromkeys(place for text in visible for place in _places(text, values))
         return cls(values, fingerprints, tuple(places)[:_MAX_PLACES])
 
     def text(self, text: str) -> str:
         """Replaces the secrets in ``text`` with ``***``."""
-        earlier = _matching(text, self.fingerprints)
+        earlier = self.fingerprints and _matching(text, self.fingerprints)
         text = _replaced(text, _by_length({*self.values, *earlier}) if earlier else self.values, HIDDEN)
         for place in self.places:
             text = re.sub(f"({place}){_AT_PLACE}", _hidden_at_place, text)
         return text
+
+    def message(self, text: str) -> str:
+        """Replaces the secrets in a message from Docker with ``***``, but never Docker's own words."""
+        if not self or FIXED_MESSAGE.fullmatch(text):
+            return text
+        values = {*self.values, *_matching(text, self.fingerprints)}
+        return SecretValues(_by_length(filterfalse(is_docker_word, values)), places=self.places).text(text)
 
     def words(self, words: Sequence[str]) -> list[str]:
         """Replaces the secrets in a command's arguments with ``***``."""
@@ -147,11 +149,13 @@ def _hidden_parts(text: str, shown: str) -> Iterator[tuple[str, str]]:
         yield before, rest
 
 
-def _secrets_in(text: str, shown: str) -> Iterator[str]:
+def _secrets_in(text: str, shown: str, previous_word: str) -> Iterator[str]:
     for before, secret in _hidden_parts(text, shown):
         # A value that is hidden entirely may be a URL, ``user:password`` or ``Basic TOKEN``.
         yield from (inner for _, inner in _hidden_parts(secret, redacted_text(secret, is_argument=True)))
-        if not (before.endswith("=") and _ABOUT_SECRET.search(before[-_PLACE_LENGTH:-1])):
+        named = _NAME_BEFORE.search(before or f"{previous_word} ")
+        name = named[1] or named[2] if named else ""
+        if name != FINGERPRINTS_LABEL and not (is_secret_name(name) and is_setting(name, secret)):
             yield secret
             if login := re.fullmatch(r"(?:[\w.@-]++:(?!//)|(?:Basic|Token) )(\S++)", secret):
                 yield login[1]
@@ -163,11 +167,11 @@ def _spellings(secrets: Iterable[str]) -> tuple[str, ...]:
     """Returns the secrets and their lines, also as they are written in a URL, in JSON and within a shell's quotes."""
     spellings: set[str] = set()
     for secret in secrets:
-        if not _COMMON.fullmatch(secret):
+        if not COMMON.fullmatch(secret):
             spellings |= {secret, quote(secret, "", errors="replace"), unquote(secret), json.dumps(secret)[1:-1]}
             spellings |= {secret.replace("'", escaped) for escaped in ("'\"'\"'", "'\\''")}
             spellings.update(map(str.strip, secret.splitlines()))
-    return _by_length(text for text in spellings if not _COMMON.fullmatch(text))
+    return _by_length(text for text in spellings if not COMMON.fullmatch(text))
 
 
 def _by_length(values: Iterable[str]) -> tuple[str, ...]:
@@ -176,7 +180,7 @@ def _by_length(values: Iterable[str]) -> tuple[str, ...]:
 
 def _replaced(text: str, values: Sequence[str], replacement: str) -> str:
     for value in filter(text.__contains__, values):
-        if len(value) >= _MIN_WITHIN_WORD:
+        if len(value) >= _MIN_WITHIN_WORD or not (value.isalpha() or value.isdigit()):
             text = text.replace(value, replacement)
         else:  # it may be attached to a short option
             text = re.sub(rf"(?:(?<![^\W_])|(?<=-\w)){re.escape(value)}(?![^\W_])", replacement, text)
@@ -192,4 +196,4 @@ def _places(text: str, values: Sequence[str]) -> Iterator[str]:
 
 
 def _hidden_at_place(match: re.Match[str]) -> str:
-    return match[0] if HIDDEN in match[2] or _COMMON.fullmatch(match[2]) else f"{match[1]}{HIDDEN}"
+    return match[0] if HIDDEN in match[2] or COMMON.fullmatch(match[2]) else f"{match[1]}{HIDDEN}"

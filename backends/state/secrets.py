@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
+from typing import TypeVar, cast
 
 from backends.model import Event, Kind, Service, Snapshot
-from backends.redaction import NO_SECRETS, SecretValues, redacted, secrets_of
+from backends.redaction import NO_SECRETS, RedactionCache, SecretValues, redacted, secrets_of
 from backends.state.grouping import Memo
 
 T = TypeVar("T")
@@ -32,9 +32,20 @@ def service_secrets(subject: object, snapshot: Snapshot) -> SecretValues:
     service = snapshot.services.get(service_id_of(subject))
     if service is None:
         return orphan_secrets(subject) if Kind.SERVICE in snapshot.listed else NO_SECRETS
-    return _SECRETS.get(snapshot, (service,), lambda: secrets_of(service), id=service.id)
+    cache = snapshot.caches[RedactionCache]
+    return _SECRETS.get(snapshot, (service,), lambda: secrets_of(service, cache=cache), id=service.id)
 
 
 def redacted_in(subject: T, snapshot: Snapshot) -> T:
     """Returns an object without its own secrets and those of its service."""
-    return redacted(subject, service_secrets(subject, snapshot))
+    return redacted(subject, service_secrets(subject, snapshot), snapshot.caches[RedactionCache])
+
+
+def redacted_field(field: str, value: T, subject: object, snapshot: Snapshot) -> T:
+    """Redacts a value that is taken from ``subject``. ``field`` is its name in the Engine API, such as ``Labels``."""
+    if not value:
+        return value
+    cache, known = snapshot.caches[RedactionCache], service_secrets(subject, snapshot)
+    if service_id_of(subject) not in snapshot.services:
+        known |= secrets_of(subject, cache=cache)
+    return cast("T", redacted({"Name": getattr(subject, "name", ""), field: value}, known, cache)[field])

@@ -29,6 +29,7 @@ from backends.model.network import LAN_DRIVERS
 from backends.probe import responses
 from backends.probe.packet_responses import TrackedFlows
 from backends.state.relations import relations
+from backends.state.secrets import redacted_field
 from backends.swarm_ports import GOSSIP_TCP, PortTester, run_checks
 from backends.trace import suspects
 from backends.trace.attachments import sharers
@@ -265,7 +266,8 @@ class Tester:
             checks = nested(inspected, "State", "Health", "Log")
             last = as_object(checks[-1]) if isinstance(checks, list) and checks else {}
             if last.get("ExitCode") and nested(inspected, "State", "Health", "FailingStreak"):
-                self._evidence.failed_health_check = " ".join(str(last.get("Output", "")).split())[:200]
+                output = redacted_field("Output", str(last.get("Output", "")), task, self._cluster.snapshot)
+                self._evidence.failed_health_check = " ".join(output.split())[:200]
 
     async def _read_tracked(self, node: TraceEndpoint) -> None:
         self._evidence.tracked[node.node_id] = (

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Callable
 from functools import cache
 
-from msgspec import field
+from msgspec import Raw, field
 
 from backends.model import Resources, Task, TaskAttachment
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
-from backends.redaction import redacted
+from backends.redaction import redacted_text, secrets_of
+from backends.redaction.ordinary import FIXED_MESSAGE, is_docker_word
 from backends.wire import rfc3339
 from backends.wire.common import NameOnly, Version
 from backends.wire.lenient import ListDecoder, StrList, StrMap, Wire
@@ -39,7 +42,6 @@ class _RelayLabelWire(Wire):
 class _ContainerImageWire(Wire):
     Image: str = ""
     Labels: _RelayLabelWire | None = None
-    Env: StrList = None
 
 
 class _AttachmentSpecWire(Wire):
@@ -79,7 +81,13 @@ class _TaskWire(Wire):
     NetworksAttachments: list[_AttachmentWire] | None = None
 
 
+class _RawSpecWire(Wire):
+    ID: str = ""
+    Spec: Raw = Raw(b"null")
+
+
 _TASKS = ListDecoder(_TaskWire)
+_RAW_SPECS = ListDecoder(_RawSpecWire)
 _NONE = Resources()
 
 
@@ -93,7 +101,7 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
     such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
     """
     share = cache(str)  # interns strings to save memory: 10,000 tasks repeat a few hundred images and nodes
-    safe_error = cache(_safe_error)
+    safe_error = _error_redactor(data)
     result = []
     shared: dict[Resources, Resources] = {_NONE: _NONE}
     for t in _TASKS.decode(data):
@@ -124,7 +132,7 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
                 state=share(status.State),
                 desired_state=share(t.DesiredState),
                 message=share(status.Message),
-                error=status.Err and safe_error(status.Err, *_quoted_variables(status.Err, spec)),
+                error=status.Err and share(safe_error(t.ID, status.Err)),
                 container_id=container_id,
                 # A running task also reports ExitCode 0, so use it only once the task has ended.
                 exit_code=container.ExitCode if container and container.ContainerID and status.State in ENDED else None,
@@ -141,15 +149,22 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
     return result
 
 
-def _quoted_variables(error: str, spec: _TaskSpecWire | None) -> list[str]:
-    """Returns the task's environment variables whose value occurs in its error message."""
-    env = spec.ContainerSpec.Env if spec is not None and spec.ContainerSpec is not None else None
-    return [variable for variable in env or () if variable.partition("=")[2] in error]
+def _error_redactor(data: bytes) -> Callable[[str, str], str]:
+    """Returns a function that redacts the error of a task in ``data``, given the task's ID and the error.
 
+    An error may quote any part of the task's spec. A spec is decoded only if the two have a word in common.
+    """
+    specs = cache(lambda: {task.ID: task.Spec for task in _RAW_SPECS.decode(data)})
+    secrets, by_patterns = cache(lambda spec: secrets_of(json.loads(spec))), cache(redacted_text)
+    words = cache(lambda error: [word for word in re.findall(r"\w+", error) if not is_docker_word(word)])
 
-def _safe_error(error: str, *env: str) -> str:
-    """Redacts a task's error, which may quote its command or the options of a mount."""
-    return str(redacted({"Err": error, "Env": env})["Err"])
+    def redact(id: str, error: str) -> str:
+        if FIXED_MESSAGE.fullmatch(error):
+            return error
+        spec = bytes(specs()[id]).decode(errors="replace")
+        return by_patterns(secrets(spec).message(error) if any(word in spec for word in words(error)) else error)
+
+    return redact
 
 
 def _resources(spec: _TaskSpecWire | None, shared: dict[Resources, Resources]) -> Resources | None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import random
 import re
 import shlex
@@ -21,13 +22,16 @@ from backends.change.equivalent import read_equivalent
 from backends.change.request import redacted_line
 from backends.change.run.recording import record_of
 from backends.change.service.changes import changed_values, changes
+from backends.change.stack.export import export_stack
 from backends.change.stack.fingerprints import add_fingerprints, keep_fingerprints
 from backends.change.stack.revisions import differences
-from backends.model import Container, Event, Kind, Service
+from backends.model import Container, Event, Kind, Service, Snapshot
 from backends.recording.export import export_period
+from backends.recording.redacting import Redactor, redacted_lines
 from backends.recording.writer import RecordingWriter
 from backends.redaction import SecretValues, redacted, secrets_of
-from backends.state.secrets import service_secrets
+from backends.redaction.values import FINGERPRINTS_LABEL, fingerprint
+from backends.state.secrets import redacted_in, service_secrets
 from backends.timeline.spec_changes import describe_changes, read_task_changes
 from backends.wire import decode
 from backends.wire.detail import container_detail
@@ -39,10 +43,13 @@ from tui.actions.line.history import is_safe_to_store
 from tui.details.describe import describe
 from tui.forms.drafts import draft_of
 from tui.forms.draw import command_rows
-from tui.headless import events, lists
+from tui.headless import doctor, events, lists, trace
 from tui.headless.plan import plan_rows
 from tui.headless.settle import ConnectedCluster
+from tui.logfile import LogFile
 from tui.render import RenderContext
+from tui.tables.custom_columns import with_columns
+from tui.tables.services import SERVICES, ServiceRow
 
 __all__ = ["harness"]
 
@@ -125,15 +132,26 @@ def test_every_form_in_every_field(form):
         )
 
 
+@pytest.fixture
+def debug_log(tmp_path, caplog):
+    caplog.set_level(logging.DEBUG)
+    handler = LogFile(str(tmp_path / "log"))
+    logging.getLogger().addHandler(handler)
+    yield tmp_path / "log"
+    logging.getLogger().removeHandler(handler)
+    handler.close()
+
+
 @pytest.mark.parametrize("seed", range(2))
-async def test_no_output_or_file_has_a_planted_credential(harness, tmp_path, capsys, seed):
+async def test_no_output_or_file_has_a_planted_credential(harness, tmp_path, capsys, debug_log, seed):
     # GIVEN a service with every form in a random field, whose password is then rotated
     chance, cluster = random.Random(seed), harness.cluster
-    cluster.watch(Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.CONTAINER})))
+    cluster.watch(Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK})))
     old, new, *secrets = (credential(chance) for _ in range(len(FORMS) + 2))
     texts = [*(form % secret for form, secret in zip(FORMS, secrets, strict=True)), *secrets]
     flags = [word for n, text in enumerate(texts) for word in chance.choice([*FIELDS.values()])(n, text)]
     flags += ["--label", f"users=ops:$apr1$salt${MARK}0123456789abcdefghi", "--health-cmd", f"probe {secrets[1]}"]
+    flags += ["--label", f"{FINGERPRINTS_LABEL}={fingerprint(old)} {MARK}", "--host", f"{old}:10.0.0.1"]
     place = f"--log-driver local --constraint node.id=={cluster.snapshot.node_id}"
     lines = (
         f"service create --name app {place} {shlex.join(flags)} -e ADMIN_PASSWORD={old} nginx add admin {old}",
@@ -169,6 +187,14 @@ async def test_no_output_or_file_has_a_planted_credential(harness, tmp_path, cap
     for words in (["events"], ["events", "--json"]):
         events.Printer(cluster.events, parse(*words)[1], connection.style).show([event, orphan], snapshot)
     await lists.run(connection, parse("ps", "--all", "--wide")[1])
+    await lists.run(connection, parse("services", "--wide")[1])
+    await doctor.run(connection, parse("doctor", "--json")[1])
+    await trace.run(connection, parse("trace", "app", "app:80", "--json")[1])
+    columns = with_columns(SERVICES, [f"label {key}" for key in service.labels]).columns
+    assert "/services/create" in debug_log.read_text()
+    assert_clean(
+        columns=[column.cell(ServiceRow(service=service), ctx) for column in columns], log=debug_log.read_text()
+    )
     form = opened(harness.spec("app"))
     form.set("args", (f"greet {new}",))
     # THEN no file does either
@@ -199,6 +225,7 @@ def test_other_spellings_are_hidden(secret):
     [
         *("AUTH=true", "TOKEN=1", "SESSION_AGE=3600", "POSTGRES_PASSWORD=postgres", "DB_PASSWORD=shop"),
         *("TLS_KEY=/etc/tls/site.pem", "SESSION_DOMAIN=shop.example", "AUTH_URL=http://login:8080"),
+        *("AUTH_ENV=production", "COOKIE_DOMAINS=.a.example,.b.example", "AUTH=id.example", "SECRET_NAMES=db_v2"),
     ],
 )
 def test_common_values_stay_readable_elsewhere(variable):
@@ -230,3 +257,56 @@ def test_a_task_error_that_quotes_the_command_is_redacted():
     spec = spec_of(Env=[f"PASSWORD={MARK}abc"])["TaskTemplate"]
     task = {"ID": "t1", "Spec": spec, "Status": {"Err": f'exec: "add {MARK}abc --token {MARK}def": not found'}}
     assert decode.tasks(json.dumps([task]).encode())[0].error.startswith('exec: "add *** --token ***')
+
+
+@pytest.mark.parametrize(
+    "variable",
+    [
+        *(f"{name}=swordfish" for name in ("DB_PASSWORD_SERVICE", "DB_PASSWORD_USER", "API_KEY", "REDIS_AUTH")),
+        *(f"{name}=https://vault/{MARK}kQp0" for name in ("SECRET_URL", "AUTH_URL", "PASSWORD_FILE", "SORT_KEY")),
+    ],
+)
+def test_a_name_alone_exempts_no_value(variable):
+    name, _, value = variable.partition("=")
+    assert redacted_lines([f"got {value}"], [variable]) == ["got ***"]
+    assert SecretValues.of([(name, value)]).text(value) == "***"
+
+
+@pytest.mark.parametrize("word", ["status", "start", "unhealthy", "container", "exit", "myapp", "image"])
+def test_words_and_names_of_docker_are_never_altered(word):
+    snapshot, recorded = Snapshot(services={"s1": Service(id="s1", env=(f"PASSWORD={word}",))}), Redactor()
+    recorded.note(snapshot.services)
+    attributes = {"com.docker.swarm.service.id": "s1", "name": "myapp_web.1.x", "image.old": "myapp:1"}
+    for action, text in (
+        ("start", "starting container failed: exit status 1"),
+        ("health_status: unhealthy", "task: non-zero exit (137): dockerexec: unhealthy container"),
+        ("exec_start: ls", "No such image: myapp:1"),
+    ):
+        event = Event(time=0.0, action=action, text=text, attributes=attributes)
+        assert redacted_in(event, snapshot) == recorded(event) == event
+        assert error_of(text, Env=[f"PASSWORD={word}"]) == text
+
+
+def error_of(text, **container):
+    task = {"ID": "t1", "Spec": spec_of(**container)["TaskTemplate"], "Status": {"Err": text}}
+    return decode.tasks(json.dumps([task]).encode())[0].error
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_task_error_hides_the_secrets_of_any_field(form):
+    assert error_of(f"stat {MARK}abc: no such file", Args=[form % f"{MARK}abc"]) == "stat ***: no such file"
+
+
+def test_labels_that_resemble_those_of_docker_are_redacted():
+    labels = {"image": f"https://u:{MARK}a@h/a.png", "com.docker.compose.db_password": f"{MARK}b"}
+    assert_clean(labels=redacted({"Labels": labels | {"name": f"{MARK}b"}, "Attributes": labels}))
+
+
+def test_the_key_of_a_changed_entry_is_redacted():
+    old, new = (spec_of(Env=[f"PASSWORD={MARK}abc"], Hosts=hosts) for hosts in ([], [f"10.0.0.1 {MARK}abc"]))
+    assert [change.label() for change in changes(old, new)] == ["host entry 10.0.0.1 ***"]
+
+
+def test_an_exported_stack_has_no_fingerprints():
+    spec = spec_of() | {"Labels": {FINGERPRINTS_LABEL: MARK}, "Mode": {"Global": {}}}
+    assert_clean(exported=export_stack("shop", [spec], [], []))

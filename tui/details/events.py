@@ -79,7 +79,7 @@ def event_text(event: Event, snapshot: Snapshot) -> str:
     """
     if event.action in ("create", "remove") and _is_relay_event(event):
         return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
-    return event.text and service_secrets(event, snapshot).text(event.text)
+    return event.text and service_secrets(event, snapshot).message(event.text)
 
 
 def short_event_text(event: Event, snapshot: Snapshot) -> str:

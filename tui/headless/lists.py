@@ -12,7 +12,7 @@ from backends.api import Interest
 from backends.cluster_api import Cluster
 from backends.model import RUNNING, Kind, Snapshot
 from backends.proxy.reading import read_static_files
-from backends.redaction import redacted
+from backends.redaction import RedactionCache, redacted
 from backends.state.secrets import service_secrets
 from backends.state.service_health import desired_tasks
 from backends.state.wording import listing
@@ -163,9 +163,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 def _redacted(record: Record, snapshot: Snapshot) -> Record:
     """Redacts the free text of a wide table. JSON keeps the true values, on which scripts rely."""
-    secrets = service_secrets(snapshot.containers.get(str(record.get("id"))), snapshot)
-    shown = redacted({"Command": record.get("command"), "Labels": record.get("labels")}, secrets)
-    return {**record, "command": shown["Command"], "labels": shown["Labels"]}
+    id = str(record.get("id"))
+    secrets = service_secrets(
+        snapshot.containers.get(id) or snapshot.services.get(id) or snapshot.tasks.get(id), snapshot
+    )
+    texts = {key.title(): record[key] for key in ("name", "command", "labels", "options", "error") if key in record}
+    shown = redacted(texts, secrets, snapshot.caches[RedactionCache])
+    return {**record, **{key.lower(): value for key, value in shown.items()}}
 
 
 async def _read_drift(cluster: Cluster, snapshot: Snapshot) -> dict[str, StackDrift]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TypedDict, TypeVar, Unpack
 
-from backends.redaction import redacted_map
+from backends.state.secrets import redacted_field
 from backends.state.severity import rank
 from tui.render import RenderContext
 from tui.tables.spec import Column, SortKey
@@ -78,7 +78,11 @@ def age_column(
 def labels_column(labels: Callable[[R], Mapping[str, str]], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns a table column of Docker labels. By default, it is shown only in the table's wide mode."""
     options.setdefault("wide", True)
-    return Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(redacted_map(labels(r)))), **options)
+
+    def cell(row: R, ctx: RenderContext) -> Line:
+        return muted(labels_text(redacted_field("Labels", labels(row), row, ctx.snapshot)))
+
+    return Column("labels", "LABELS", 24, cell, **options)
 
 
 def count_column(

@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Changes, Container, Key, Kind, Snapshot, Value
-from backends.redaction import redacted_text
 from backends.state.projects import projects
 from backends.state.relations import relations
-from backends.state.secrets import redacted_in, service_secrets
+from backends.state.secrets import redacted_field
 from backends.state.severity import severity
 from tui.details.container import container_name, container_pane, container_state_line, container_status, is_past
 from tui.details.machines.access import is_stale
@@ -189,10 +188,7 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 def _command(row: ContainerRow, ctx: RenderContext) -> str:
-    container = row.container
-    if container.service_id in ctx.snapshot.services:  # much faster, since the service's secrets are cached
-        return redacted_text(service_secrets(container, ctx.snapshot).text(container.command))
-    return redacted_in(container, ctx.snapshot).command
+    return redacted_field("Command", row.container.command, row.container, ctx.snapshot)
 
 
 _COLUMNS: tuple[Column[ContainerRow], ...] = (

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from msgspec.structs import replace
 
+from backends.state.secrets import redacted_field
 from tui.render import RenderContext
 from tui.tables.cells import text_column
 from tui.tables.spec import Column, TableSpec
@@ -50,16 +51,25 @@ def _column(table: TableSpec[Any], text: str) -> Column[Any]:
     if column is not None:
         return replace(column, width=width or column.width)
     if name in table.filters:
-        return text_column(name, name.upper(), width or _WIDTH, table.filters[name])
+        return text_column(name, name.upper(), width or _WIDTH, _field(name, table.filters[name]))
     available = dict.fromkeys((*(candidate.id for candidate in table.columns), *table.filters))
     raise ValueError(
         f"{table.title} has no column {name}; available: {', '.join(available)}.{nearest(name, available)}"
     )
 
 
-def _label(key: str) -> Any:
-    def read(row: Any, _: RenderContext) -> str:
-        labels = getattr(row, "labels", None) or getattr(getattr(row, "container", None), "labels", None) or {}
-        return str(labels.get(key, ""))
+def _subject(row: object) -> object:
+    """Returns the Docker object that a row shows."""
+    return next(filter(None, (getattr(row, name, None) for name in ("container", "task", "service", "event"))), row)
+
+
+def _field(name: str, read: Callable[[Any, RenderContext], str]) -> Callable[[Any, RenderContext], str]:
+    return lambda row, ctx: redacted_field(name.title(), read(row, ctx), _subject(row), ctx.snapshot)
+
+
+def _label(key: str) -> Callable[[Any, RenderContext], str]:
+    def read(row: Any, ctx: RenderContext) -> str:
+        labels = getattr(row, "labels", None) or getattr(_subject(row), "labels", None) or {}
+        return str(redacted_field("Labels", labels, _subject(row), ctx.snapshot)[key]) if key in labels else ""
 
     return read

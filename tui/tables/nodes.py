@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Mapping
 
 from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
-from backends.redaction import redacted_map
 from backends.state.grouping import Memo
 from backends.state.health import node_health
 from tui.details.load import metric_line
@@ -22,11 +21,11 @@ from tui.details.node import (
 )
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import count_column, labels_text, name_column, state_column, text_column
+from tui.tables.cells import count_column, labels_column, labels_text, name_column, state_column, text_column
 from tui.tables.load import LOAD, load_measures, metric_columns
 from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import size
-from tui.text.span import Line, muted, plain
+from tui.text.span import Line, plain
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
@@ -148,7 +147,7 @@ _COLUMNS: tuple[Column[Node], ...] = (
         "memory", "RAM", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
     ),
     text_column("platform", "PLATFORM", 14, lambda r, ctx: _platform(r), "muted", wide=True),
-    Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(redacted_map(r.labels))), wide=True, sort_key="L"),
+    labels_column(lambda r: r.labels, sort_key="L"),
 )
 
 NODES: TableSpec[Node] = TableSpec(

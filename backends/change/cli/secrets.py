@@ -15,7 +15,7 @@ _NAMING = ("constraint", "placement-pref", "secret", "config", "text")
 _COMMANDS = ("entrypoint", "health-cmd")
 #: Flags with free text, in which a secret from another flag is hidden too.
 _ASSIGNMENTS = ("env", "label", "container-label", "annotation", "log-opt", "opt", "driver-opt", "mount", "sysctl")
-_TEXTS = ("args", *_COMMANDS, "user", "hostname", "workdir")
+_TEXTS = ("args", *_COMMANDS, "user", "hostname", "host", "host-add", "host-rm", "workdir")
 
 
 def secrets_in_flags(values: Iterable[tuple[str, Flag | None]], entrypoint: str, *more: Sample) -> SecretValues:

@@ -21,7 +21,7 @@ from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.service.task_parts import resource_kind
 from backends.change.spec import Spec, nested, target_of
-from backends.redaction import HIDDEN, redacted, secrets_of
+from backends.redaction import HIDDEN, SecretValues, redacted, secrets_of
 from backends.redaction.values import FINGERPRINTS_LABEL
 from backends.state.wording import listing, short_image, truncate_at_difference
 
@@ -110,9 +110,16 @@ class _Comparison:
     related: tuple[object, ...]
 
     @cached_property
+    def secrets(self) -> SecretValues:
+        return secrets_of(*self.specs, *self.related)
+
+    def redacted_key(self, parent: Path, key: str) -> str:
+        """Redacts the key of a list's entry, which may be the entire entry."""
+        return redacted({parent[-1]: key}, self.secrets)[parent[-1]] if parent in _KEYED else key
+
+    @cached_property
     def redacted_fields(self) -> list[dict[Path, Any]]:
-        secrets = secrets_of(*self.specs, *self.related)
-        old, new = (fields(redacted(spec, secrets)) for spec in self.specs)
+        old, new = (fields(redacted(spec, self.secrets)) for spec in self.specs)
         return [_without_unidentified(old, new), _without_unidentified(new, old)]
 
 
@@ -143,7 +150,8 @@ class FieldChange:
         """Returns a readable name for the changed field, such as ``env LOG_LEVEL``. ``networks`` maps network IDs to
         names.
         """
-        return path_label(self.path, networks)
+        parent = self.path[:-1]
+        return path_label((*parent, self.comparison.redacted_key(parent, self.path[-1])), networks)
 
     @property
     def values(self) -> tuple[str, str]:
@@ -303,12 +311,13 @@ def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
 
     Such a change is shown to the user because it restarts the service's tasks.
     """
-    rows = []
+    rows, comparison = [], _Comparison((before, after), ())
     for path in _KEYED:
         old, new = (keyed(path, nested(spec, *path)) or {} for spec in (before, after))
         if path[:2] == CONTAINER and old == new and list(old) != list(new):
             label = f"order of {path_label(path)}"
-            rows.append(ChangedValue(label, ", ".join(old), ", ".join(new), Effect.RESTARTS, f"The {label} changes."))
+            was, now = (", ".join(comparison.redacted_key(path, key) for key in keys) for keys in (old, new))
+            rows.append(ChangedValue(label, was, now, Effect.RESTARTS, f"The {label} changes."))
     return tuple(rows)
 
 

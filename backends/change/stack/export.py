@@ -27,6 +27,7 @@ from backends.errors import NotFound
 from backends.model import STACK_LABEL
 from backends.model.service import IMAGE_LABEL
 from backends.quoting import command_line
+from backends.redaction.values import FINGERPRINTS_LABEL
 
 #: Container spec fields that map directly to a compose key.
 _COMPOSE_KEYS: Mapping[str, str] = {
@@ -178,7 +179,7 @@ def _take_durations(source: Any, /, **fields: str) -> Spec:
 
 
 def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
-    return {key: value for key, value in (labels or {}).items() if key != STACK_LABEL}
+    return {key: value for key, value in (labels or {}).items() if key not in (STACK_LABEL, FINGERPRINTS_LABEL)}
 
 
 def _remaining(value: Any, path: str = "") -> Iterator[str]:
