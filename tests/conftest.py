@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-pytest_plugins = ["tests.lab.fixtures", "tests.timeouts"]
+pytest_plugins = ["tests.evidence.plugin", "tests.lab.fixtures", "tests.timeouts"]
 
 #: Lab tests that run first, so that no worker is left alone with one of them at the end.
 _SLOWEST = {
@@ -24,7 +24,7 @@ _SLOWEST = {
         *("plans", "trace_walk", "change_walk", "headless_ssh_walk", "rollout_walk", "swarm_walk", "flows_walk"),
         *("lab", "ssh_contract", "copies_lab", "ssh_lab", "logs_lab", "swarm_far_lab"),
         *("relay_service_lab", "relay_service_commands_lab", "relay_service_endings_lab", "one_shot_walk"),
-        *("packet_faults_walk", "deploy_walk", "tutorial_walk"),
+        *("packet_faults_walk", "deploy_walk", "tutorial_walk", "fixes_walk", "url_walk", "firewall_fixes_lab"),
     )
 }
 

@@ -12,9 +12,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from backends.firewall.decide import Decision, decide
+from backends.firewall.decide import Decision
 from backends.firewall.packet import FirewallPacket, Traversal
 from backends.probe.responses import Rules
+from tests.evidence.decisions import recorded_decision
+from tests.evidence.plugin import diagnose, discard_last
 from tests.lab import firewalls, sample
 from tests.lab import lab as labs
 from tests.lab.engine_api import wait_for
@@ -26,7 +28,7 @@ from tests.lab.relay import CREATE, REPOSITORY, as_ops, slow
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.test_headless_walk import objects, run
 
-pytestmark = [pytest.mark.lab, slow]
+pytestmark = pytest.mark.lab
 
 _FIREWALLS = {"plain": NFT, "ufw": UFW, "firewalld": FIREWALLD}
 _RELOAD = {"plain": "", "ufw": "ufw reload", "firewalld": "firewall-cmd --reload"}
@@ -59,13 +61,23 @@ def swarm() -> Iterator[Lab]:
 
 def findings(lab: Lab) -> list[dict[str, Any]]:
     """The lab's kernel lacks ip_vs."""
-    return [one for one in objects(run(lab, "doctor", "--json")) if one["cause"] != "kernel-module"]
+    return [one for one in objects(diagnose(lab, "doctor", "--json")) if one["cause"] != "kernel-module"]
+
+
+def wait_healthy(lab: Lab) -> None:
+    def is_healthy() -> bool:
+        if found := findings(lab):
+            discard_last()
+        return not found
+
+    wait_for(is_healthy, "a healthy swarm", 90)
 
 
 def shell(lab: Lab, node: str, script: str) -> None:
     lab.nodes[node].run("sh", "-ec", script)
 
 
+@slow
 def test_helper_containers_detect_each_firewall_and_find_nothing(swarm: Lab) -> None:
     def as_user(command: str) -> list[dict[str, Any]]:
         done = subprocess.run(as_ops(swarm.manager, command, "--json"), capture_output=True, timeout=120)
@@ -85,6 +97,8 @@ def _zone(option: str) -> str:
     return f"firewall-cmd {option}; firewall-cmd --permanent {option}"
 
 
+#: The one fault that runs without DNET_SLOW=1.
+_ALWAYS = "ufw delete allow 4789/udp"
 _FAULTS = [
     ("plain", "iptables-legacy -I INPUT -p udp --dport 4789 -j DROP", "iptables-legacy -D INPUT"),
     ("plain", "iptables -I OUTPUT -p udp --dport 4789 -j DROP", "iptables -D OUTPUT"),
@@ -92,7 +106,7 @@ _FAULTS = [
     ("plain", "iptables -I INPUT -p udp -m length --length 1400: -j DROP", "iptables -D INPUT"),
     ("plain", _nft("input", "udp dport 4789 counter drop"), "nft -as list chain inet host input | "),
     ("plain", _nft("input", "policy drop; meta l4proto tcp accept"), "nft insert rule inet host input ip saddr"),
-    ("ufw", "ufw delete allow 4789/udp", "ufw allow from"),
+    ("ufw", _ALWAYS, "ufw allow from"),
     ("ufw", "ufw deny 7946/tcp", "ufw delete deny"),
     ("ufw", "ufw prepend deny from $PLAIN to any port 4000:5000 proto udp", "ufw prepend allow from"),
     ("ufw", "ufw reject out on eth0 to any port 4789 comment 'a b'", "ufw delete reject out on eth0"),
@@ -103,7 +117,9 @@ _FAULTS = [
 ]
 
 
-@pytest.mark.parametrize(("node", "fault", "fix"), _FAULTS)
+@pytest.mark.parametrize(
+    ("node", "fault", "fix"), [pytest.param(*one, marks=() if one[1] == _ALWAYS else slow) for one in _FAULTS], ids=str
+)
 def test_the_doctors_fix_works_and_survives_a_reload(swarm: Lab, node: str, fault: str, fix: str) -> None:
     # GIVEN a firewall that blocks some of Swarm's traffic
     shell(swarm, node, f"PLAIN={swarm.manager.address} UFW={swarm.nodes['ufw'].address}; {fault}")
@@ -115,7 +131,7 @@ def test_the_doctors_fix_works_and_survives_a_reload(swarm: Lab, node: str, faul
         for command in dict.fromkeys(one["fix"] for one in fixable):
             shell(swarm, node, command)
         # THEN it finds nothing, also after a reload
-        wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
+        wait_healthy(swarm)
         if _RELOAD[node]:
             shell(swarm, node, _RELOAD[node])
             assert findings(swarm) == []
@@ -123,13 +139,14 @@ def test_the_doctors_fix_works_and_survives_a_reload(swarm: Lab, node: str, faul
         shell(swarm, node, _RESET[node])
 
 
+@slow
 def test_a_node_that_is_down_gets_the_fix_for_the_managers_firewall(swarm: Lab) -> None:
     swarm.manager.run("iptables", "-I", "INPUT", "-s", swarm.nodes["ufw"].address, "-j", "DROP")
     try:
         wait_for(lambda: "ufw" not in swarm.ready_nodes(), "the node to be down", 60)
         (down,) = (one for one in findings(swarm) if one["cause"] == "node-down")
         shell(swarm, down["fix_on"], down["fix"])
-        wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
+        wait_healthy(swarm)
     finally:
         shell(swarm, "plain", _RESET["plain"])
 
@@ -142,6 +159,7 @@ _DENY_ALL = {
 }
 
 
+@slow
 @pytest.mark.parametrize("format", _DENY_ALL)
 def test_the_printed_rules_make_a_default_deny_node_work(swarm: Lab, format: str) -> None:
     # GIVEN a node that denies Swarm's ports
@@ -150,12 +168,12 @@ def test_the_printed_rules_make_a_default_deny_node_work(swarm: Lab, format: str
     try:
         assert findings(swarm)
         # WHEN the output for that node is run there
-        (record,) = objects(run(swarm, "firewall", "--node", node, "--json"))
+        (record,) = objects(diagnose(swarm, "firewall", "--node", node, "--json"))
         assert record["format"] == format
         shell(swarm, node, run(swarm, "firewall", "--node", node).stdout.decode())
         shell(swarm, node, _RELOAD[node])
         # THEN the doctor finds nothing
-        wait_for(lambda: not findings(swarm), "a healthy swarm", 90)
+        wait_healthy(swarm)
     finally:
         shell(swarm, node, _RESET[node])
 
@@ -168,6 +186,7 @@ nsenter --net=/run/netns/guest busybox httpd -p 80
 """
 
 
+@slow
 @pytest.mark.parametrize("node", ["ufw", "firewalld"])
 def test_forwarded_traffic_is_admitted(swarm: Lab, node: str) -> None:
     def connects() -> bool:
@@ -184,7 +203,7 @@ def test_forwarded_traffic_is_admitted(swarm: Lab, node: str) -> None:
 
     def decision() -> Decision:
         text = swarm.nodes[node].run("env", f"PYTHONPATH={REPOSITORY}", sys.executable, "-c", read)
-        return decide(msgspec.json.decode(text, type=Rules), packet)
+        return recorded_decision(msgspec.json.decode(text, type=Rules), packet)
 
     fix = decision().fix
     assert fix.startswith({"ufw": "ufw route allow", "firewalld": "firewall-cmd --permanent"}[node])
@@ -203,6 +222,7 @@ def test_forwarded_traffic_is_admitted(swarm: Lab, node: str) -> None:
         assert connects()
 
 
+@slow
 def test_flushed_rules_of_docker_are_reported(swarm: Lab) -> None:
     swarm.manager.docker(*CREATE, "--name", "published", "-p", "8080:80", "--replicas", "0", BOX)
     swarm.manager.run("nft", "flush", "ruleset")

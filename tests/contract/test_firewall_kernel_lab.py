@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import os
+import shutil
 import socket
 import subprocess
 import threading
@@ -18,10 +19,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from backends.firewall.decide import Decision, FirewallOutcome, decide
+from backends.firewall.decide import Decision, FirewallOutcome
 from backends.firewall.packet import FirewallPacket, Traversal
 from backends.on_node import firewall
 from backends.probe import responses
+from tests.evidence.decisions import recorded_decision
 from tests.lab import engines, firewalls
 from tests.lab.fixtures import require_lab
 from tests.lab.relay import slow
@@ -102,7 +104,7 @@ def check(way: Traversal, script: str, owner: str, *, is_discovery: bool = False
         before = place.rules()
         assert path.connects(0.2 if owner else 5) == (not owner)
         packet = replace(path.packet(way), protocol="icmp", is_discovery=True) if is_discovery else path.packet(way)
-        decision = decide(place.rules(), packet, before)
+        decision = recorded_decision(place.rules(), packet, before)
         assert (decision.outcome, decision.owner) == (
             FirewallOutcome.BLOCKS if owner else FirewallOutcome.ACCEPTS,
             owner,
@@ -245,9 +247,12 @@ _NFTABLES = [
 
 
 @pytest.mark.parametrize(
-    ("way", "script", "owner"), [*_IPTABLES, *(pytest.param(*case, marks=slow) for case in _MORE_IPTABLES)]
+    ("way", "script", "owner"), [*_IPTABLES, *(pytest.param(*case, marks=slow) for case in _MORE_IPTABLES)], ids=str
 )
 def test_iptables(way: Traversal, script: str, owner: str) -> None:
+    require_lab()
+    if "ipset" in script and not shutil.which("ipset"):
+        pytest.skip("ipset is not installed")
     assert bool(check(way, script, owner).fix) == bool(owner)
 
 
@@ -261,8 +266,9 @@ def with_nft(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
 
 
-@slow
-@pytest.mark.parametrize(("way", "script", "owner"), _NFTABLES)
+@pytest.mark.parametrize(
+    ("way", "script", "owner"), [*_NFTABLES[:2], *(pytest.param(*case, marks=slow) for case in _NFTABLES[2:])], ids=str
+)
 def test_nftables(way: Traversal, script: str, owner: str, with_nft: None) -> None:
     assert bool(check(way, script, owner).fix) == bool(owner)
 
@@ -286,5 +292,5 @@ def test_a_published_port_stays_admitted_when_its_container_gets_another_address
         rules = msgspec.structs.replace(path.router.rules(), container_subnets=("10.2.0.0/24",))
         path.router.run(f"{forward} 10.2.0.2")
         assert not path.connects()
-        path.router.run(decide(rules, path.packet(FORWARD)).fix)
+        path.router.run(recorded_decision(rules, path.packet(FORWARD)).fix)
         assert path.connects(5)

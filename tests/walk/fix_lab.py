@@ -19,13 +19,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
+from tests.evidence.plugin import diagnose, discard_last
 from tests.lab import engines, firewalls
 from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab
 from tests.lab.spec import LabSpec
 from tests.walk.packet_faults import FUNCTIONS, OUT, M, W
 from tests.walk.packet_lab import NODES, Bench
-from tests.walk.test_headless_walk import objects, run
+from tests.walk.test_headless_walk import objects
 
 _FUNCTIONS = """
 create() { docker service create -d --no-resolve-image --stop-grace-period=0s --update-monitor=1s "$@"; }
@@ -119,19 +120,21 @@ def run_steps(bench: Bench, steps: str | tuple[str, ...], *, must_work: bool = T
         assert not must_work or done.returncode == 0, (script, done.stdout, done.stderr)
 
 
-def _complete(diagnose: Callable[[], dict]) -> dict:
+def _complete(attempt: Callable[[], dict]) -> dict:
     """Repeats a diagnosis that could not read the nodes in time, as happens on an emulated kernel."""
-    for _ in range(3):
-        diagnosis = diagnose()
+    diagnosis = attempt()
+    for _ in range(2):
         if not re.search("could not be inspected|-save failed|Cannot determine", json.dumps(diagnosis)):
             break
+        discard_last()
+        diagnosis = attempt()
     return diagnosis
 
 
 def findings(bench: Bench) -> dict[str, dict]:
     """Returns the doctor's first finding for each cause."""
     command = ("doctor", "--json", "--timeout", "60")
-    return _complete(lambda: {one["cause"]: one for one in reversed(objects(run(bench.lab, *command)))})
+    return _complete(lambda: {one["cause"]: one for one in reversed(objects(diagnose(bench.lab, *command)))})
 
 
 def trace(bench: Bench, ends: str) -> dict:
@@ -142,6 +145,7 @@ def settled(bench: Bench, ends: str) -> dict:
     """Traces until the target is reached, or the time is up."""
     deadline = time.monotonic() + _SETTLING
     while (report := trace(bench, ends))["verdict"] != "reached" and time.monotonic() < deadline:
+        discard_last()
         time.sleep(1)
     return report
 

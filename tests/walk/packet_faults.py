@@ -130,6 +130,11 @@ def _nft(ends, node, family, hook, rule, cause, run=""):
     return PacketFault(ends, node, inject, f"{run} nft delete table {family} t", cause, "nftables")
 
 
+def _server(command, cause):
+    inject = f"docker run -d --name guest --network local $BOX {command}"
+    return PacketFault("app guest:80", M, inject, "docker rm -f guest", cause, fixed=False)
+
+
 DB, CACHE, MESH, HOST = "web db:80", "app cache:80", f"{W} {M}:8080", f"{W} {M}:8081"
 NODE, OUTSIDE, SIX, LAN = f"web {W}:9100", "app 192.0.2.10:80", "app6 cache6:80", f"{M} $LAN.200:80"
 UDP = "web db:5000/udp"
@@ -445,8 +450,9 @@ FAULTS = {
     "default route into a veth": PacketFault(
         f"{M} 203.0.113.6:80",
         M,
-        "ip route prepend default via $OUT; ip route prepend default dev $(veth cache)",
-        "ip route del default via $OUT; ip route del default dev $(veth cache)",
+        # Of two default gateways, the kernel would prefer the one whose neighbour entry is fresh.
+        "ip route replace default via $OUT; ip route prepend default dev $(veth cache)",
+        "ip route del default dev $(veth cache); ip route replace default via $LAN.1",
         "no-route",
         "bridge port",
     ),
@@ -610,4 +616,33 @@ FAULTS = {
     ),
     "macvlan down": _setting(LAN, W, "inside printer ip link set eth0 ", "down", "up", "interface-down"),
     "macvlan rule": _rule(LAN, W, "filter INPUT -j DROP", "firewall", "printer", "inside printer iptables"),
+    # Causes without a command that fixes them
+    "macvlan from its node": PacketFault(f"{W} printer:80", W, "", "", "macvlan-host", fixed=False),
+    "address on another network": PacketFault(
+        "app6 172.30.0.30:80",
+        M,
+        "docker run -d --name guest --network local --ip 172.30.0.30 $BOX; docker network connect six guest",
+        "docker rm -f guest",
+        "other-network-address",
+        fixed=False,
+    ),
+    "mesh over ipv6": PacketFault(f"{M} [::1]:8080", M, "", "", "address-family", fixed=False),
+    "no listener": _server("sleep 999", "not-listening"),
+    "listener on loopback": _server("httpd -f -p 127.0.0.1:80", "listens-on-loopback"),
+    "published port taken": PacketFault(
+        f"{M} {W}:9100",
+        M,
+        f"{_SERVICE} --name rival --constraint node.hostname=={M} -p 9100:80 $BOX; "
+        "until docker service ps rival | grep -q 'Running.*Running'; do sleep 0.2; done",
+        "docker service rm rival",
+        "port-clash",
+        fixed=False,
+    ),
+    "bad checksum": _nft(CACHE, M, "ip", "postrouting", "tcp dport 80 @th,128,16 set 1", "", "inside app")._replace(
+        cause="checksum-offload",
+        names="",
+        fixed=False,
+        # The kernel does not verify a checksum that is left to a virtual interface.
+        also=_rule("", M, "mangle OUTPUT -p tcp -j CHECKSUM --checksum-fill", "", run="inside app iptables"),
+    ),
 }

@@ -5,15 +5,15 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import sys
 from contextlib import contextmanager
 from string import Template
 
+from tests.evidence.plugin import diagnose
 from tests.lab import engines, firewalls
 from tests.lab import lab as labs
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.images import BOX
-from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec
+from tests.lab.spec import LabSpec, NodeSpec
 from tests.walk.packet_faults import DB, FUNCTIONS, MESH, OUT, SET_UP, M, W
 
 NODES = (NodeSpec(M, role="manager"), NodeSpec(W), NodeSpec(OUT, role="none", engine=False, ssh=False))
@@ -35,10 +35,7 @@ class Bench:
 
     def trace(self, ends):
         arguments = Template(ends).substitute(self.values).split()
-        command = self.lab.manager.enter(
-            [sys.executable, "-m", "tui.cli", "trace", "--json", *arguments], cwd=REPOSITORY
-        )
-        done = subprocess.run(command, capture_output=True, timeout=120)
+        done = diagnose(self.lab, "trace", "--json", *arguments)
         assert done.stdout, done.stderr
         return json.loads(done.stdout)
 

@@ -12,7 +12,7 @@ from tests.lab.relay import slow
 from tests.walk.fix_lab import FixCase, check, findings, fix_lab, run_steps, stale_record, trace
 from tests.walk.packet_faults import DNS_SERVER, OUT, M, W
 
-pytestmark = [pytest.mark.lab, slow]
+pytestmark = pytest.mark.lab
 
 _ON_BACK = "--network back $BOX"
 _PAIR = "docker network create xnet; box xa --network xnet; box xb --network xnet"
@@ -32,6 +32,8 @@ _STRICT = (
 _NO_RECORD = (M, f"serve xdb {W} {_ON_BACK}", W, "gossip deleteentry key=$(record xdb); sleep 11")
 _RESTART = "systemctl restart docker"
 
+#: A trace's fix for a manager, and the doctor's for a root shell. DNET_SLOW=1 runs all.
+ALWAYS = ("scaled to 0", "doctor: detached veth")
 CASES = {
     # Tasks
     "scaled to 0": FixCase(_NEW, f"create --name xdb --replicas 0 {_ON_BACK}", "no-running-task", "scale xdb=1"),
@@ -360,6 +362,14 @@ CASES = {
         "-D DOCKER",
         by_doctor=True,
     ),
+    "doctor: blocked esp": FixCase(
+        _DB,
+        (M, "docker network create -d overlay -o encrypted xnet", W, "iptables -I INPUT -p esp -j DROP"),
+        "encryption",
+        "-p esp",
+        (W, "iptables -F INPUT"),
+        by_doctor=True,
+    ),
     "doctor: blocked heartbeats": FixCase(
         _DB,
         (M, "iptables -I INPUT -p tcp --dport 2377 -s $W -j DROP; until docker node ls | grep Down; do sleep 1; done"),
@@ -452,11 +462,12 @@ def bench():
         yield bench
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=() if name in ALWAYS else slow) for name in CASES])
 def test_fix_works(bench, name):
     check(bench, CASES[name])
 
 
+@slow
 def test_alias_of_a_standalone_container_is_no_stale_record(bench):
     try:
         run_steps(bench, (W, "box xb --network back --network-alias db"))
@@ -469,6 +480,7 @@ def test_alias_of_a_standalone_container_is_no_stale_record(bench):
     assert (report["cause"], report["fix"]) == ("ambiguous-name", ""), report
 
 
+@slow
 def test_no_update_is_suggested_while_gossip_catches_up(bench):
     # GIVEN nodes that have lost gossip contact
     block = "for protocol in tcp udp; do iptables -I INPUT -p $protocol --dport 7946 -j DROP; done"
@@ -496,6 +508,7 @@ SMALL_WIRE = {
 }
 
 
+@slow
 @pytest.mark.parametrize("name", SMALL_WIRE)
 def test_fix_for_the_mtu_of_the_path_works(bench, name):
     worker = bench.lab.nodes[W]
@@ -507,6 +520,7 @@ def test_fix_for_the_mtu_of_the_path_works(bench, name):
         subprocess.run([*set_mtu, "1500"], check=True)
 
 
+@slow
 def test_node_joins_again_with_the_address_that_the_others_reach(bench):
     token = bench.lab.manager.docker("swarm", "join-token", "-q", "worker").strip()
     join = f"docker swarm join --advertise-addr 198.51.100.1 --token {token} $M:2377"
@@ -520,6 +534,7 @@ def test_node_joins_again_with_the_address_that_the_others_reach(bench):
     check(bench, FixCase(_DB, inject, "node-address", "swarm join", values=values))
 
 
+@slow
 def test_engine_without_iptables_has_not_lost_its_rules(bench):
     settings = "echo '{\"iptables\": false}' >/etc/docker/daemon.json"
     run_steps(bench, (W, f"{settings}; {_RESTART}; iptables -F; iptables -t nat -F; iptables -P FORWARD ACCEPT"))

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import json
+import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
 from backends.faults.view import SETTLE_TIME
+from tests.evidence.plugin import diagnose, recorded
 from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.relay import slow
 from tests.lab.spec import REPOSITORY
-from tests.walk.packet_faults import DB, FAULTS, HEALTHY, M, W
+from tests.walk.packet_faults import DB, FAULTS, HEALTHY, MESH, M, W
 from tests.walk.packet_lab import packet_lab
+from tests.walk.test_headless_walk import objects
 
 pytestmark = pytest.mark.lab
 DNET_TUI = f"env PYTHONPATH={REPOSITORY} {sys.executable} -m tui.cli"
@@ -34,6 +38,13 @@ def bench():
 def test_healthy_path_is_reached(bench, ends):
     report = bench.trace(ends)
     assert (report["verdict"], report["remarks"]) == ("reached", []), json.dumps(report, indent=1)
+
+
+@slow
+def test_doctor_finds_nothing_among_the_decoys(bench):
+    time.sleep(SETTLE_TIME)  # the doctor passes over newer tasks
+    findings = objects(diagnose(bench.lab, "doctor", "--json"))
+    assert {one["cause"] for one in findings} <= {"kernel-module"}, findings
 
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=() if name in ALWAYS else slow) for name in FAULTS])
@@ -96,6 +107,47 @@ def test_a_proxy_for_hosts_outside_is_no_fault(bench):
 
 
 @slow
+def test_loss_between_the_nodes_has_no_fix(bench):
+    switch = ["nsenter", "-t", str(bench.lab.nodes[W].wire), "-n", "ebtables"]
+    rule = ["FORWARD", "-p", "IPv4", "--ip-proto", "tcp", "--ip-dport", "8080", "-j", "DROP"]
+    subprocess.run([*switch, "-I", *rule], check=True)
+    try:
+        report = bench.trace(MESH)
+    finally:
+        subprocess.run([*switch, "-D", *rule], check=True)
+    assert (report["cause"], report["fix"]) == ("packet-dropped", ""), report
+
+
+_MESH_RULES = "nsenter --net=/run/docker/netns/ingress_sbox iptables -t nat"
+#: Rules that bypass the lab's imitation of IPVS. Their fixes need the real one: see ``test_ipvs_fixes_walk``.
+BALANCERS = {
+    "no snat": (MESH, f"{_MESH_RULES} -I POSTROUTING -j ACCEPT", "docker-rules-lost"),
+    "no virtual ip": (
+        "edge web:80",
+        "inside edge iptables -t nat -I OUTPUT -p tcp --dport 80 -j ACCEPT; "
+        "vip=$(docker service inspect -f '{{(index .Endpoint.VirtualIPs 0).Addr}}' web); "
+        "nsenter --net=/run/docker/netns/lb_$(docker network ls -qf name=back | cut -c-9) "
+        "ip address add ${vip%/*} dev eth0",
+        "kernel-module",
+    ),
+}
+
+
+@slow
+@pytest.mark.parametrize("name", BALANCERS)
+def test_broken_load_balancer_is_named(bench, name):
+    if Path("/proc/net/ip_vs").exists():
+        pytest.skip("the kernel's IPVS would take over")
+    ends, inject, cause = BALANCERS[name]
+    bench.run(M, inject)
+    try:
+        report = bench.trace(ends)
+    finally:
+        bench.run(M, inject.replace(" -I ", " -D ").replace(" add ", " del "))
+    assert report["cause"] == cause, report
+
+
+@slow
 def test_hung_engine_is_a_remark_if_the_connection_works(bench):
     worker = bench.lab.nodes[W]
     worker.stop_engine()
@@ -116,6 +168,7 @@ def test_a_separate_data_path_is_healthy_until_it_has_no_route(bench):
     bench.run(W, f"docker swarm join --advertise-addr $W --data-path-addr 192.168.99.2 --token {token} $M:2377")
     # Only the worker has such an address, so each node's route selects a source that the other does not expect.
     wait_for(lambda: bench.trace(DB)["cause"] == "node-address", "the service", 60)
+    recorded.clear()  # traces of a node that is still joining
     for node in (M, W):
         bench.run(node, bench.trace(DB)["fix"])
     time.sleep(SETTLE_TIME)

@@ -21,9 +21,20 @@ from tests.lab.lab import Lab
 from tests.lab.relay import slow
 from tests.lab.spec import LabSpec
 from tests.lab.traefik import SOCKET, mounted
-from tests.walk.url_lab import NODES, assert_fix_works, create, dnet_json, hops_of, log_of, status, wait_running
+from tests.walk.url_lab import (
+    NODES,
+    assert_fix_works,
+    create,
+    dnet_json,
+    hops_of,
+    log_of,
+    point,
+    remove_proxy,
+    status,
+    wait_running,
+)
 
-pytestmark = [pytest.mark.lab, slow]
+pytestmark = pytest.mark.lab
 CADDY, HAPROXY = os.environ.get("DNET_LAB_CADDY", ""), shutil.which("haproxy") or ""
 SITE = "--network=public -l caddy=http://NAME.lab.test -l 'caddy.reverse_proxy={{upstreams 80}}'"
 #: The options of a service with a fault, and its cause.
@@ -47,6 +58,7 @@ def swarm() -> Iterator[Lab]:
     with labs.borrowed(LabSpec(f"proxies-{os.getpid()}", NODES, sample=False, nat=True)) as lab:
         for network in ("public", "back"):
             lab.manager.docker("network", "create", "-d", "overlay", network)
+        point(lab, "ready.lab.test")
         create(lab, "shop", SITE)
         wait_running(lab, "shop")
         yield lab
@@ -62,7 +74,7 @@ def proxy(lab: Lab, port: int, *words: str, role: str = "manager") -> Iterator[N
         wait_running(lab, name)
         yield
     finally:
-        lab.manager.docker("service", "rm", name)
+        remove_proxy(lab, name)
 
 
 def caddy_words() -> tuple[str, ...]:
@@ -93,6 +105,7 @@ def site(lab: Lab, name: str, options: str) -> Iterator[None]:
         lab.manager.docker("service", "rm", name)
 
 
+@slow
 @pytest.mark.parametrize("name", SITES)
 def test_fault_behind_caddy_is_named_and_its_fix_works(caddy: Lab, name: str) -> None:
     options, cause = SITES[name]
@@ -103,6 +116,7 @@ def test_fault_behind_caddy_is_named_and_its_fix_works(caddy: Lab, name: str) ->
         assert_fix_works(caddy, report, name)
 
 
+@slow
 @pytest.mark.parametrize(
     ("name", "label", "error"),
     [
@@ -117,6 +131,7 @@ def test_error_that_caddy_logs_is_the_cause(caddy: Lab, name: str, label: str, e
     assert (report["cause"], error in report["message"]) == ("invalid-labels", True), report
 
 
+@slow
 def test_caddy_on_a_worker(swarm: Lab) -> None:
     with proxy(swarm, 8100, *caddy_words(), role="worker"):
         wait_for(lambda: "Swarm services" in log_of(swarm, "proxy8100"), "its error", TIMEOUT)
@@ -132,9 +147,11 @@ def haproxy(lab: Lab, server: str) -> Iterator[None]:
     if not HAPROXY:
         pytest.skip("haproxy is not installed")
     timeouts = "".join(f" timeout {one} 9s\n" for one in ("connect", "client", "server"))
-    config = f"defaults\n mode http\n{timeouts}listen web\n bind :80\n server one {server}\n"
+    ready = " http-request return status 202 if { hdr_beg(host) ready. }\n"
+    config = f"defaults\n mode http\n{timeouts}listen web\n bind :80\n{ready} server one {server}\n"
     start = 'printf %s "$CONFIG" >/tmp/config; exec /haproxy -f /tmp/config'
     with proxy(lab, 8200, f"--env=CONFIG={config}", *mounted(HAPROXY, "/haproxy"), BOX, "sh", "-c", start):
+        wait_for(lambda: status(lab, "ready", port=8200) == "202", "HAProxy to listen", TIMEOUT)
         yield
 
 
@@ -155,6 +172,7 @@ def test_haproxy_with_a_wrong_port(swarm: Lab) -> None:
     assert (report["cause"], report["fix"]) == ("wrong-port", ""), report
 
 
+@slow
 def test_haproxy_that_has_taken_its_server_out(swarm: Lab) -> None:
     # GIVEN a health check that fails, so that a request causes no connection
     with haproxy(swarm, "shop:81 check inter 1h"):
@@ -166,6 +184,7 @@ def test_haproxy_that_has_taken_its_server_out(swarm: Lab) -> None:
     assert "web/one is DOWN, reason: Layer4 connection problem" in report["hops"][-1]["details"][-1], report
 
 
+@slow
 def test_haproxy_that_keeps_the_address_of_a_replaced_task(swarm: Lab) -> None:
     create(swarm, "moving", "--network=public --endpoint-mode=dnsrr")
     wait_running(swarm, "moving")

@@ -1,6 +1,6 @@
 """Tracing URLs through real Traefik: each fault is injected, diagnosed, and fixed with the suggested command.
 
-``DNET_LAB_TRAEFIK2`` is the path of the program of Traefik 2.
+``DNET_LAB_TRAEFIK2`` is the path of another Traefik 2 than the one that the lab fetches.
 """
 
 from __future__ import annotations
@@ -8,8 +8,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import subprocess
-import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -18,8 +16,9 @@ from typing import NamedTuple
 import pytest
 
 from tests.certificates import Authority
+from tests.evidence.plugin import diagnose
+from tests.lab import engines, traefik
 from tests.lab import lab as labs
-from tests.lab import traefik
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
@@ -29,13 +28,13 @@ from tests.lab.spec import LabSpec
 from tests.lab.traefik import mounted
 from tests.walk.url_lab import (
     NODES,
-    ROOT,
     assert_fix_works,
     create,
     details_of,
     dnet_json,
     hops_of,
     point,
+    remove_proxy,
     run_fix,
     status,
     wait_running,
@@ -152,9 +151,7 @@ def second_traefik(
             wait_routed(lab)
         yield
     finally:
-        lab.manager.docker("service", "rm", "other")
-        # Its container outlives the service for a moment, and would respond in place of the next one.
-        wait_for(lambda: not any(one.docker("ps", "-qfname=other") for one in lab.engines), "it to stop", TIMEOUT)
+        remove_proxy(lab, "other")
 
 
 def wait_routed(lab: Lab, *names: str) -> None:
@@ -197,8 +194,7 @@ def test_doctor_reports_only_the_broken_routes(edge: Lab) -> None:
     for name in ("misplaced", "apart"):
         create(edge, f"x{name}", MORE_SITES[name].options)
         wait_running(edge, f"x{name}")
-    command = edge.manager.enter([sys.executable, "-m", "tui.cli", "doctor"], cwd=ROOT)
-    lines = subprocess.run(command, capture_output=True, text=True, timeout=120).stdout.splitlines()
+    lines = diagnose(edge, "doctor").stdout.decode().splitlines()
     edge.manager.docker("service", "rm", "xmisplaced", "xapart")
 
     causes = {line.split()[0] for line in lines if line[:1].strip()} - {"kernel-module"}
@@ -551,8 +547,9 @@ def test_proxy_that_is_pinned_to_a_worker_gets_advice(edge: Lab) -> None:
 
 @slow
 def test_traefik_2_without_swarm_mode(edge: Lab) -> None:
-    if not (program := os.environ.get("DNET_LAB_TRAEFIK2")):
-        pytest.skip("set DNET_LAB_TRAEFIK2")
+    program = os.environ.get("DNET_LAB_TRAEFIK2") or str(engines.cache_folder() / "traefik-2/bin/traefik")
+    if not os.path.exists(program):
+        pytest.skip("Traefik 2 has not been fetched: run tests/lab/packages.sh all")
     edge.manager.docker("tag", BOX, "traefik:v2.11")
     image = (*mounted(program, "/traefik"), "--entrypoint=/traefik", "traefik:v2.11")
     with second_traefik(edge, "--providers.docker.exposedByDefault=false", polls=False, image=image):

@@ -6,15 +6,14 @@ import json
 import shlex
 import subprocess
 import sys
-from pathlib import Path
 from typing import Any
 
+from tests.evidence.plugin import diagnose
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.spec import NodeSpec
 
-ROOT = Path(__file__).parents[2]
 NODES = (NodeSpec("manager1", role="manager"), NodeSpec("worker1"))
 
 
@@ -27,6 +26,12 @@ def create(lab: Lab, name: str, options: str, *command: str) -> None:
     words = shlex.split(options.replace("NAME", name))
     where = "--constraint=node.hostname==worker1"
     lab.manager.docker("service", "create", "-d", "--no-resolve-image", where, "--name", name, *words, BOX, *command)
+
+
+def remove_proxy(lab: Lab, name: str) -> None:
+    """Its container outlives the service for a moment, and would respond in place of the next one."""
+    lab.manager.docker("service", "rm", name)
+    wait_for(lambda: not any(one.docker("ps", f"-qfname={name}") for one in lab.engines), "it to stop", TIMEOUT)
 
 
 def status(lab: Lab, name: str, scheme: str = "http", port: int = 0) -> str:
@@ -47,8 +52,7 @@ print(one.getresponse().status)
 
 
 def dnet_json(lab: Lab, *args: str) -> Any:
-    command = lab.manager.enter([sys.executable, "-m", "tui.cli", *args, "--json"], cwd=ROOT)
-    result = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    result = diagnose(lab, *args, "--json")
     assert result.stdout, result.stderr
     return json.loads(result.stdout)
 
