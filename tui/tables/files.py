@@ -72,7 +72,8 @@ def _detail(entry: Entry, ctx: RenderContext, cells: int, content: FileContent |
         wide = len(str(len(rows)))
         text = [line((f"{number:>{wide}}  ", "faint"), row) for number, row in enumerate(rows, 1)]
     facts = one_row("file", f"{about}   {_size(entry)}   {clock(entry.changed, ctx.now)}", cells=cells)
-    return Detail(entry.name, (*sheet.rows, *text), (facts, *text))
+    compact = (facts, muted(content)) if isinstance(content, str) else (facts, *text)
+    return Detail(entry.name, (*sheet.rows, *text), compact)
 
 
 def files_table(
