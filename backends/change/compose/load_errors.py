@@ -58,6 +58,7 @@ _FIXES = {
     "suffix": "write a size, such as 512M or 2G",
     "port": "write a port as PUBLISHED:TARGET, such as 8080:80",
     "proto": "use tcp, udp or sctp",
+    "colons in address": "put an IPv6 address in brackets, as in [::1]:8080:80",
     "colons": "write a mount as SOURCE:TARGET or SOURCE:TARGET:ro",
     "invalid syntax": "write a number",
     "boolean": "write true or false",

@@ -240,7 +240,7 @@ def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
     for length in range(len(path), 0, -1):
         noun = _LABELS.get(path[:length])
         if noun is not None:
-            rest = " ".join(path[length:])
+            rest = ("." if noun.endswith("label") else " ").join(path[length:])
             rest = (networks or {}).get(rest, rest) if noun == "network" else rest
             rest = _spaced(rest) if noun in ("", "update", "rollback", "restart", "health") else rest
             return f"{noun} {rest}".strip()

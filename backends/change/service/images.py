@@ -17,6 +17,7 @@ from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.service.check import checked_service
 from backends.change.service.logins import has_login, registry_in
 from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
+from backends.change.service.requests import is_rollback
 from backends.change.spec import Spec, as_object, image_of, nested, replicas
 from backends.change.steps import Compiled, Recorder, inspect_path
 from backends.errors import BackendError
@@ -46,6 +47,8 @@ class _ImageUse:
     running: Sequence[Task]
     failure: BackendError | None
     """The error of the registry lookup; ``None`` if the lookup succeeded or was not needed."""
+    includes_manager: bool
+    """Whether ``nodes`` includes the one whose engine makes the lookups."""
 
     @property
     def name(self) -> str:
@@ -64,6 +67,16 @@ class _ImageUse:
         return bool(nested(self.before, "TaskTemplate") == self.spec.get("TaskTemplate"))
 
     @property
+    def stops_first(self) -> bool:
+        order = nested(self.spec, "UpdateConfig", "Order")
+        return bool(self.running) and not self.keeps_tasks and order != "start-first"
+
+    @property
+    def drops_digest(self) -> bool:
+        old = image_of(self.before)
+        return "@" in old and short_image(old) == self.image
+
+    @property
     def tasks_to_compare(self) -> Sequence[Task]:
         """The tasks that keep running, although their tag may point to another image by now."""
         return self.running if self.keeps_tasks and "@" not in self.image else ()
@@ -79,7 +92,7 @@ class _ImageUse:
 
 async def with_image_warnings(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Like ``check_images``, for a docker command: all problems are warnings, because docker would go ahead."""
-    return warned(*await check_images(compiled, inspector))
+    return warned(*await check_images(compiled, inspector, restores=is_rollback(compiled.request)))
 
 
 def warned(compiled: Compiled, problems: Sequence[tuple[str, Diagnostic]]) -> Compiled:
@@ -94,7 +107,8 @@ async def check_images(
     """Looks on the nodes for the images that have no digest, or whose registry lookup has failed.
 
     Returns ``compiled`` with the results, and each problem with its service's name. An error means that no task can
-    start. Set ``restores`` for a rollback, which has made no lookups: images that a node must pull are looked up.
+    start. Set ``restores`` for a rollback, which has made no lookups. ``dnet-tui rollback`` then looks up the images
+    that a node must pull.
     """
     snapshot, uses = inspector.snapshot, await _uses(compiled, inspector, restores)
     paths: dict[str, set[str]] = {}
@@ -104,7 +118,7 @@ async def check_images(
         for task in use.tasks_to_compare:
             paths.setdefault(task.node_id, set()).update((use.path, _CONTAINERS))
     answers = await query_nodes(paths, inspector.read)
-    uses = await _looked_up(uses, answers, inspector) if restores else uses
+    uses = await _looked_up(uses, answers, inspector) if restores and not compiled.request.is_docker else uses
 
     problems, unknown = list[tuple[str, Diagnostic]](), list[tuple[str, str]]()
     verified, outdated = set[str](), list[str]()
@@ -116,7 +130,7 @@ async def check_images(
             outdated.append(use.name)
             message = f"{use.image} has changed on {listing(stale)}, but the tasks there still run the old image"
             restart = command_line("docker service update --force", use.name)
-            problems.append((use.name, warning(message, suggestion=f"to replace them, run {restart}")))
+            problems.append((use.name, warning(message, suggestion=f"to start the new build, run {restart}")))
         problems += [(use.name, each) for each in (*_pull(use, answers, compiled), *_builds(use, answers))]
         if use.failure is not None:
             silent += [node.name for node in use.nodes if (node.id, use.path) not in answers]
@@ -133,7 +147,7 @@ async def _uses(compiled: Compiled, inspector: Inspector, restores: bool) -> lis
         if step.path == "/services/create":
             services.append(("", as_object(step.body), None, step.headers))
         elif (target := compiled.target_of(step)) is not None and target.kind == "service":
-            services.append((target.id, as_object(target.after), as_object(target.before), step.headers))
+            services.append((target.id, as_object(target.result_of(step)), as_object(target.before), step.headers))
     for item in await inspector.objects("/services") if compiled.unverified else ():
         if item["ID"] in compiled.unchanged:
             services.append((item["ID"], item["Spec"], item["Spec"], {}))
@@ -152,7 +166,8 @@ async def _uses(compiled: Compiled, inspector: Inspector, restores: bool) -> lis
             and ("@" not in image or failure or (restores and image != image_of(before)))
         ):
             nodes = placement(checked_service(spec).service, idle).fitting
-            uses.append(_ImageUse(spec, before, headers, nodes, running.get(id, ()), failure))
+            includes_manager = any(node.id == inspector.snapshot.node_id for node in nodes)
+            uses.append(_ImageUse(spec, before, headers, nodes, running.get(id, ()), failure, includes_manager))
     return uses
 
 
@@ -169,14 +184,7 @@ async def _looked_up(uses: Sequence[_ImageUse], answers: _Answers, inspector: In
         and (use.lacking(answers) or ("@" in use.image and any((n.id, use.path) not in answers for n in use.nodes)))
     }
     await asyncio.gather(*(look_up(recorder, image, headers, _ROLLBACK_TIMEOUT) for image, headers in pulled.items()))
-    denied = {image for image, each in recorder.unresolved.items() if LookupFailure.of(each) is LookupFailure.DENIED}
-    # A denial says nothing about a pull with the service's stored login.
-    return [
-        use
-        if use.uses_stored_login and use.image in denied
-        else replace(use, failure=recorder.unresolved.get(use.image))
-        for use in uses
-    ]
+    return [replace(use, failure=recorder.unresolved.get(use.image)) for use in uses]
 
 
 def _runs_tag(task: Task, use: _ImageUse, answers: _Answers) -> bool | None:
@@ -214,9 +222,18 @@ def _content(image: Spec) -> str:
 
 def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Diagnostic]:
     """Reports an image that some node needs, but probably cannot pull."""
-    if use.failure is None or all(answers.get((node.id, use.path)) for node in use.nodes):
+    if all(answers.get((node.id, use.path)) for node in use.nodes):
         return
-    cause, lacking = LookupFailure.of(use.failure), use.lacking(answers)
+    lacking = use.lacking(answers)
+    if use.failure is None:
+        if use.drops_digest or is_rollback(compiled.request):
+            yield from _unchecked_pull(use, lacking, "the registry was not asked", compiled)
+        return
+    cause = LookupFailure.of(use.failure)
+    if cause is LookupFailure.DENIED and use.uses_stored_login and not use.drops_digest:
+        why = "that needs the service's stored login, which cannot be checked"
+        yield from _unchecked_pull(use, lacking, why, compiled)
+        return
     sends_login, old = (
         has_login(use.headers) or compiled.request.options.flag("with-registry-auth"),
         image_of(use.before),
@@ -231,27 +248,37 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Dia
     reason = failure_reason(use.image, use.failure, sends_login=sends_login)
     message = f"the lookup of {short_image(use.image)} failed: {reason}, and {where}"
     fix = failure_fix(use.image, use.failure, sends_login=sends_login)
-    if had_digest and short_image(old) == use.image:
+    if use.drops_digest:
         message += " under its tag. The update removes the digest"
         fix = _keep_digest(use, compiled)
     elif lacking and not is_nowhere and "@" not in use.image:
         fix = f"load the image there, or {fix}"
-    stops_first = use.running and not use.keeps_tasks and nested(use.spec, "UpdateConfig", "Order") != "start-first"
-    if stops_first:
+    if use.stops_first:
         harm = "go down" if len(use.running) == 1 else "lose replicas"
         message = f"the service {'will' if is_nowhere else 'may'} {harm} unless a pull succeeds, because {message}"
-    # The nodes may have a login or a route that the lookup lacked. A digest shows that the lookup used to work.
-    has_worked = stops_first and had_digest and registry_in(use.before) == registry_in(use.spec)
+    # Other nodes may have a login or a route that the lookup lacked. A digest shows that the lookup used to work.
+    has_worked = had_digest and registry_in(use.before) == registry_in(use.spec)
+    is_outage = use.stops_first and (has_worked or use.includes_manager)
     is_certain = {
         LookupFailure.MISSING: True,
         LookupFailure.DENIED: not use.uses_stored_login,
-        LookupFailure.RATE_LIMIT: has_worked and has_login(use.headers),
-        LookupFailure.OUTAGE: has_worked,
-        LookupFailure.CERTIFICATE: has_worked,
+        LookupFailure.RATE_LIMIT: use.stops_first and has_login(use.headers),
+        LookupFailure.OUTAGE: is_outage,
+        LookupFailure.CERTIFICATE: is_outage,
         LookupFailure.OTHER: False,  # a proxy in front of the engine may have refused only the lookup
     }[cause]
     flag = "with-registry-auth" if cause is LookupFailure.DENIED and not sends_login else ""
     yield (error if is_nowhere and is_certain and use.spec != use.before else warning)(message, flag, fix)
+
+
+def _unchecked_pull(use: _ImageUse, lacking: Sequence[str], why: str, compiled: Compiled) -> Iterator[Diagnostic]:
+    """Warns if tasks are stopped for an image that some node must pull, and it is unknown whether it can."""
+    if lacking and use.stops_first:
+        fix = "to check the pull with your login, add --with-registry-auth" if use.failure else ""
+        yield warning(
+            f"{listing(lacking)} must pull {short_image(use.image)}, and {why}. If the pull fails, tasks stay down",
+            suggestion=_keep_digest(use, compiled) if use.drops_digest and "image" in compiled.request.options else fix,
+        )
 
 
 def _keep_digest(use: _ImageUse, compiled: Compiled) -> str:

@@ -32,7 +32,7 @@ from backends.change.service.requests import (
     ServiceUpdate,
     is_rollback,
 )
-from backends.change.spec import as_object, replicas
+from backends.change.spec import as_object, image_of, replicas
 from backends.change.steps import Compiled
 from backends.model import Mode, RolloutConfig, Service, Snapshot
 from backends.state.placement import placement
@@ -365,4 +365,7 @@ def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) 
     if not reverse.options.items:
         # Only the image's digest changed, or tasks were restarted.
         return Undo(note="not needed: the settings stay the same") if request.options.flag("force") else fallback
+    if "image" in reverse.options:  # with its digest: the tag may have moved, and the nodes may lack it
+        values = {**dict(reverse.options.items), "image": (image_of(target.before),)}
+        reverse = replace(reverse, options=OptionSet.of(reverse.flags, values))
     return Undo(reverse)

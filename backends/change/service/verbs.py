@@ -8,8 +8,15 @@ from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.service import check, compile, plan
 from backends.change.service.images import with_image_warnings
-from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
-from backends.change.spec import replicas
+from backends.change.service.requests import (
+    ServiceCreate,
+    ServiceRemove,
+    ServiceRollback,
+    ServiceScale,
+    ServiceUpdate,
+    is_rollback,
+)
+from backends.change.spec import image_of, replicas
 from backends.change.steps import Compiled, removes
 from backends.change.verb import Verb
 from backends.model import Kind
@@ -41,7 +48,12 @@ def _updated(request: ServiceUpdate, compiled: Compiled) -> str:
 
 
 async def _check_image(compiled: Compiled, inspector: Inspector) -> Compiled:
-    return await with_image_warnings(compiled, inspector) if "image" in compiled.request.options else compiled
+    restores_image = is_rollback(compiled.request) and any(
+        image_of(target.previous) not in ("", image_of(target.before)) for target in compiled.targets
+    )
+    if restores_image or "image" in compiled.request.options:
+        return await with_image_warnings(compiled, inspector)
+    return compiled
 
 
 VERBS = (
@@ -86,6 +98,7 @@ VERBS = (
         _SERVICE,
         check=check.rollback,
         undo=plan.undo_rollback,
+        preflight=_check_image,
         needs=_TASKS,
         is_watched=_waits_for_convergence,
         done="rolled back",

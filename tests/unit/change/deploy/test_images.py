@@ -210,3 +210,30 @@ async def test_a_second_rollback_says_that_it_undoes_the_first(scene):
         await scene.send()
     assert "undid" not in said(await scene.send(ROLLBACK))
     assert "the release that an earlier rollback undid" in said(await scene.plan(ROLLBACK))
+
+
+@needs_compose
+async def test_an_outage_is_refused_also_without_a_digest_or_for_another_registry(scene):
+    await scene.start(A, f"{DEPLOY} --resolve-image never")
+    scene.failure = DOWN
+    for image in ("a.test/app:2", B):
+        scene.write(image)
+        assert "will go down" in (await scene.plan())[0].message
+
+
+@needs_compose
+async def test_a_pull_that_was_not_checked_is_named(scene):
+    first = await scene.start(A)
+    assert "must pull" in said(await scene.plan(f"service update --no-resolve-image --image {A} s_web"))
+    assert first in (await scene.plan("service update --image a.test/app:2 s_web")).plan.undo.request.options.text(
+        "image"
+    )
+    await scene.start("a.test/app:2")
+    scene.failure = DENIED
+    for is_pruned in (False, True):
+        for line in (ROLLBACK, "service rollback s_web", "service update --rollback s_web"):
+            assert (f"must pull {A}" in said(await scene.plan(line))) is is_pruned
+            assert line == ROLLBACK or not scene.lookups
+        scene.images.pop(first, None)
+    routine = said(await scene.plan("service update --image a.test/app:3 s_web"))
+    assert ("stored login" in routine, "will go down" in routine) == (True, False)
