@@ -12,7 +12,8 @@ from backends.change.network import subnets
 from backends.change.network.driver_options import VXLAN
 from backends.change.spec import Spec, as_object, nested
 from backends.model import STACK_LABEL
-from backends.redaction import redacted_value
+from backends.redaction import NO_SECRETS, SecretValues, redacted_value, secrets_of
+from backends.redaction.values import FINGERPRINTS_LABEL
 from backends.state.wording import truncate_at_difference
 
 _VALUE_WIDTH = 40
@@ -23,6 +24,7 @@ def network_differences(existing: Spec, wanted: Spec) -> list[str]:
 
     Values that the engine fills in itself, such as an automatically assigned subnet, do not count as differences.
     """
+    known = secrets_of(existing, wanted)
     differences = [
         f"{key.lower()} {str(not wanted.get(key)).lower()} instead of {str(bool(wanted.get(key))).lower()}"
         for key in ("Internal", "Attachable")
@@ -36,19 +38,20 @@ def network_differences(existing: Spec, wanted: Spec) -> list[str]:
         options, wanted_options = as_object(existing.get("Options")), as_object(wanted.get("Options"))
         # The overlay driver adds only the VXLAN IDs; other drivers may add any option.
         removable = options.keys() - {VXLAN} if driver == "overlay" else set()
-        differences += _entries("option", options, wanted_options, removable)
+        differences += _entries("option", options, wanted_options, removable, known)
     own_subnets, wanted_subnets = _subnets(existing), _subnets(wanted)
     if wanted_subnets and own_subnets != wanted_subnets:
         differences.append(f"subnet {' '.join(own_subnets) or 'none'} instead of {' '.join(wanted_subnets)}")
-    labels = as_object(existing.get("Labels"))
-    return [*differences, *_entries("label", labels, as_object(wanted.get("Labels")), labels.keys() - {STACK_LABEL})]
+    labels, wanted_labels = as_object(existing.get("Labels")), as_object(wanted.get("Labels"))
+    return [*differences, *_entries("label", labels, wanted_labels, labels.keys() - {STACK_LABEL}, known)]
 
 
-def volume_differences(existing: Spec, wanted: Spec) -> list[str]:
+def volume_differences(existing: Spec, wanted: Spec, known: SecretValues = NO_SECRETS) -> list[str]:
     """Describes how an existing volume differs from the settings that a mount specifies for it.
 
     ``existing`` is the output of ``docker volume inspect``. ``wanted`` is the mount's ``VolumeOptions``.
     """
+    known |= secrets_of(existing, wanted)
     labels = {key: value for key, value in as_object(wanted.get("Labels")).items() if key != STACK_LABEL}
     differences: list[str] = []
     # A mount that names no driver accepts any volume of that name. For a volume that a stack declares, no driver means
@@ -59,8 +62,9 @@ def volume_differences(existing: Spec, wanted: Spec) -> list[str]:
         options = as_object(existing.get("Options"))
         # Only the node that created a volume of a cluster-wide driver knows its options.
         if options or existing.get("Scope") != "global":
-            differences += _entries("option", options, as_object(nested(wanted, "DriverConfig", "Options")), {*options})
-    return [*differences, *_entries("label", as_object(existing.get("Labels")), labels, set())]
+            wanted_options = as_object(nested(wanted, "DriverConfig", "Options"))
+            differences += _entries("option", options, wanted_options, {*options}, known)
+    return [*differences, *_entries("label", as_object(existing.get("Labels")), labels, set(), known)]
 
 
 def _driver(noun: str, name: str, wanted: str) -> list[str]:
@@ -68,22 +72,24 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
     return [] if same else [f"{noun} {name} instead of {wanted}"]
 
 
-def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
+def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str], known: SecretValues) -> Iterator[str]:
     """Compares two dicts of labels or options. Yields a phrase for each difference, such as ``no label env``.
 
     ``noun`` is ``label`` or ``option``. Extra keys in ``existing`` are ignored, except those listed in ``removable``.
+    If either value has a ``known`` secret, both are hidden: the other is probably a secret too.
     """
-    for key in sorted(wanted.keys() | removable):
+    for key in sorted((wanted.keys() | removable) - {FINGERPRINTS_LABEL}):
         if key not in existing:
             yield f"no {noun} {key}"
         elif key not in wanted:
             yield f"the extra {noun} {key}"
         elif existing[key] != wanted[key]:
             old, new = (redacted_value(key, str(entries[key])) for entries in (existing, wanted))
+            has_secret = any(known.text(value) != value for value in (old, new))
             old, new = truncate_at_difference(old, new, _VALUE_WIDTH)
             yield (
                 f'{noun} {key} "{old}" instead of "{new}"'
-                if old != new
+                if old != new and not has_secret
                 else f"a different value (hidden) for {noun} {key}"
             )
 

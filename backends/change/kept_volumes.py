@@ -14,6 +14,7 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled, segment
 from backends.model import STACK_LABEL
+from backends.redaction import NO_SECRETS, SecretValues, secrets_of
 from backends.state.wording import listing
 
 _REMEDY = "To apply the settings, use a new volume name, or remove the volume with its data."
@@ -28,6 +29,7 @@ class _VolumeMount:
     node_ids: Sequence[str]
     changed: bool = False
     """True if an earlier spec of the service requested a different driver or driver options for this volume."""
+    secrets: SecretValues = NO_SECRETS
 
 
 async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
@@ -47,7 +49,9 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
             if on_node is None:
                 if mount.changed:
                     groups.setdefault((mount.name, None), set()).add(node)
-            elif mount.name in on_node and (differences := volume_differences(on_node[mount.name], mount.options)):
+            elif mount.name in on_node and (
+                differences := volume_differences(on_node[mount.name], mount.options, mount.secrets)
+            ):
                 groups.setdefault((mount.name, ", ".join(differences)), set()).add(node)
     warnings = [
         f"The existing volume {name} on {listing(sorted(nodes))} keeps its settings: it has {text}. {_REMEDY}"
@@ -101,7 +105,7 @@ def _service_mounts(spec: Spec, earlier: Sequence[Spec], inspector: Inspector) -
         node_ids = [node.id for node in eligible_nodes(checked_service(spec, "").service, snapshot)]
         # If the volume never had a driver, options or labels, check only this node, to avoid connecting to all nodes.
         nodes_to_query = [id for id in node_ids if changed or _is_set(requested) or id == snapshot.node_id]
-        yield _VolumeMount(name, requested, nodes_to_query, changed)
+        yield _VolumeMount(name, requested, nodes_to_query, changed, secrets_of(spec, *earlier))
 
 
 def _is_set(options: Spec) -> bool:

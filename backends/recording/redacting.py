@@ -14,7 +14,7 @@ from typing import Any, TypeVar, cast
 
 import msgspec
 
-from backends.model import Service
+from backends.model import Service, Volume
 from backends.recording.values import MAX_FLOAT, MAX_INT
 from backends.redaction import (
     HIDDEN,
@@ -29,7 +29,7 @@ from backends.redaction import (
     secrets_of,
 )
 from backends.state.alarms import Alarm
-from backends.state.secrets import orphan_secrets, service_id_of
+from backends.state.secrets import orphan_secrets, service_id_of, volume_secrets
 
 T = TypeVar("T")
 
@@ -83,6 +83,8 @@ class Redactor:
 
     def secrets(self, value: object) -> SecretValues:
         """Returns the secrets of an object's service."""
+        if isinstance(value, Volume):
+            return volume_secrets(value, self._services)
         known = self._known.get(value.key.id if isinstance(value, Alarm) else service_id_of(value))
         return known[2] if known else orphan_secrets(value)
 

@@ -14,7 +14,7 @@ import msgspec
 from backends.redaction.ordinary import COMMON, FIXED_MESSAGE, is_docker_word, is_setting
 from backends.redaction.patterns import HIDDEN, is_secret_name, redacted_text
 
-#: The service label in which a deploy lists the fingerprints of secrets. Its name makes its own value a secret.
+#: The label in which a deploy lists the fingerprints of secrets. Its name makes its own value a secret.
 FINGERPRINTS_LABEL = "dnet-tui.secret-fingerprints"
 MAX_FINGERPRINTS = 32
 _FINGERPRINT = re.compile(r"\bv1:([1-9]\d{0,6}):[0-9a-f]{8}\b")
@@ -93,7 +93,8 @@ class SecretValues(msgspec.Struct, frozen=True):
         """Replaces the secrets in a message from Docker with ``***``, but never Docker's own words."""
         if not self or FIXED_MESSAGE.fullmatch(text):
             return text
-        values = {*self.values, *_matching(text, self.fingerprints)}
+        readings = {text, once := _unescaped(text), _unescaped(once)}
+        values = {*self.values, *_spellings(found for each in readings for found in _matching(each, self.fingerprints))}
         return SecretValues(_by_length(filterfalse(is_docker_word, values)), places=self.places).text(text)
 
     def words(self, words: Sequence[str]) -> list[str]:
@@ -164,14 +165,24 @@ def _secrets_in(text: str, shown: str, previous_word: str) -> Iterator[str]:
 
 
 def _spellings(secrets: Iterable[str]) -> tuple[str, ...]:
-    """Returns the secrets and their lines, also as they are written in a URL, in JSON and within a shell's quotes."""
+    """Returns the secrets and their lines, also as they are written in a URL, JSON, Go and a shell's quotes."""
     spellings: set[str] = set()
     for secret in secrets:
         if not COMMON.fullmatch(secret):
             spellings |= {secret, quote(secret, "", errors="replace"), unquote(secret), json.dumps(secret)[1:-1]}
+            spellings |= {_escaped(secret), _escaped(_escaped(secret))}
             spellings |= {secret.replace("'", escaped) for escaped in ("'\"'\"'", "'\\''")}
             spellings.update(map(str.strip, secret.splitlines()))
     return _by_length(text for text in spellings if not COMMON.fullmatch(text))
+
+
+def _escaped(text: str) -> str:
+    """Escapes quotes, backslashes and line breaks like Go's ``%q``, which Docker's errors apply up to twice."""
+    return json.dumps(text, ensure_ascii=False)[1:-1]
+
+
+def _unescaped(text: str) -> str:
+    return re.sub(r'\\["\\bfnrt]', lambda match: json.loads(f'"{match[0]}"'), text)
 
 
 def _by_length(values: Iterable[str]) -> tuple[str, ...]:

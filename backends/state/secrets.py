@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from typing import TypeVar, cast
 
-from backends.model import Event, Kind, Service, Snapshot
+from msgspec.structs import replace
+
+from backends.model import STACK_LABEL, Event, Kind, Service, Snapshot, Task, Volume
 from backends.redaction import NO_SECRETS, RedactionCache, SecretValues, redacted, secrets_of
+from backends.redaction.values import FINGERPRINTS_LABEL, fingerprints_in
 from backends.state.grouping import Memo
 
 T = TypeVar("T")
@@ -27,8 +31,31 @@ def orphan_secrets(subject: object) -> SecretValues:
     return NO_SECRETS
 
 
+def _fingerprinted(services: Iterable[Service]) -> SecretValues:
+    labels = (service.labels.get(FINGERPRINTS_LABEL, "") for service in services)
+    return SecretValues(fingerprints=frozenset(each for label in labels for each in fingerprints_in(label)))
+
+
+def with_safe_error(task: Task, service: Service | None, cache: RedactionCache) -> Task:
+    """Hides in a task's error the secrets that only its service's label identifies. Decoding hides the others."""
+    if not task.error or service is None or FINGERPRINTS_LABEL not in service.labels:
+        return task
+    (error,) = cache.by_values(_fingerprinted([service]), "Error", (task.error,), ())
+    return task if error == task.error else replace(task, error=error)
+
+
+def volume_secrets(volume: Volume, services: Mapping[str, Service]) -> SecretValues:
+    """Returns the secrets that the labels of the services in a volume's stack identify."""
+    stack = volume.labels.get(STACK_LABEL)
+    if not stack or (len(volume.labels) == 1 and not volume.options):
+        return NO_SECRETS
+    return _fingerprinted(service for service in services.values() if service.stack == stack)
+
+
 def service_secrets(subject: object, snapshot: Snapshot) -> SecretValues:
     """Returns the secrets of the service that an object is or belongs to."""
+    if isinstance(subject, Volume):
+        return volume_secrets(subject, snapshot.services)
     service = snapshot.services.get(service_id_of(subject))
     if service is None:
         return orphan_secrets(subject) if Kind.SERVICE in snapshot.listed else NO_SECRETS

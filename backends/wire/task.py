@@ -89,6 +89,8 @@ class _RawSpecWire(Wire):
 _TASKS = ListDecoder(_TaskWire)
 _RAW_SPECS = ListDecoder(_RawSpecWire)
 _NONE = Resources()
+#: Other characters than ASCII form words of their own, because JSON may escape them.
+_WORD = re.compile(r"\w+|[^\0-\x7f]+", re.ASCII)
 
 
 def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
@@ -156,7 +158,7 @@ def _error_redactor(data: bytes) -> Callable[[str, str], str]:
     """
     specs = cache(lambda: {task.ID: task.Spec for task in _RAW_SPECS.decode(data)})
     secrets, by_patterns = cache(lambda spec: secrets_of(json.loads(spec))), cache(redacted_text)
-    words = cache(lambda error: [word for word in re.findall(r"\w+", error) if not is_docker_word(word)])
+    words = cache(lambda error: [word for word in _WORD.findall(error) if not is_docker_word(word)])
 
     def redact(id: str, error: str) -> str:
         if FIXED_MESSAGE.fullmatch(error):

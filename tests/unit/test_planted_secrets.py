@@ -25,12 +25,14 @@ from backends.change.service.changes import changed_values, changes
 from backends.change.stack.export import export_stack
 from backends.change.stack.fingerprints import add_fingerprints, keep_fingerprints
 from backends.change.stack.revisions import differences
-from backends.model import Container, Event, Kind, Service, Snapshot
+from backends.model import Container, Event, Kind, Service, Snapshot, Task
 from backends.recording.export import export_period
 from backends.recording.redacting import Redactor, redacted_lines
 from backends.recording.writer import RecordingWriter
 from backends.redaction import SecretValues, redacted, secrets_of
 from backends.redaction.values import FINGERPRINTS_LABEL, fingerprint
+from backends.state.fold.fold import fold
+from backends.state.fold.inputs import Listing
 from backends.state.secrets import redacted_in, service_secrets
 from backends.timeline.spec_changes import describe_changes, read_task_changes
 from backends.wire import decode
@@ -295,6 +297,22 @@ def error_of(text, **container):
 @pytest.mark.parametrize("form", FORMS)
 def test_a_task_error_hides_the_secrets_of_any_field(form):
     assert error_of(f"stat {MARK}abc: no such file", Args=[form % f"{MARK}abc"]) == "stat ***: no such file"
+
+
+@pytest.mark.parametrize("secret", [f"{MARK}bare", f'{MARK}my"s ql&x', f"{MARK}pä$s\\w"])
+@pytest.mark.parametrize("quoted", range(3))
+def test_a_task_error_hides_a_quoted_or_fingerprinted_secret(secret, quoted):
+    error, shown = f"setup {secret}", "setup ***"
+    for _ in range(quoted):
+        error, shown = (f"exec: {json.dumps(text, ensure_ascii=False)}" for text in (error, shown))
+    assert error_of(error, Env=[f"PASSWORD={secret}"]) == shown
+    service = Kind.SERVICE, [Service(id="s1", labels={FINGERPRINTS_LABEL: fingerprint(secret)})]
+    task = Kind.TASK, [Task(id="t1", service_id="s1", state="failed", error=error)]
+    for order in ([service, (Kind.TASK, []), task], [task, service], [service, task, (Kind.SERVICE, []), task]):
+        result = fold(Snapshot(), [Listing(*each, at, authority=True) for at, each in enumerate(order, 1)])
+        assert result.snapshot.tasks["t1"].error == shown
+        assert_clean(events=result.events)
+        assert fold(result.snapshot, [Listing(*task, 9)]).snapshot.tasks is result.snapshot.tasks
 
 
 def test_labels_that_resemble_those_of_docker_are_redacted():

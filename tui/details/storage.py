@@ -6,8 +6,8 @@ import posixpath
 
 from backends.model import Config, Image, Key, Secret, Service, Snapshot, Volume
 from backends.quoting import command_line
-from backends.redaction import redacted
 from backends.state.relations import relations
+from backends.state.secrets import redacted_in
 from backends.state.wording import listing
 from tui.details.container import container_name, container_state_line, host_name
 from tui.details.sheet import NONE, Sheet, labelled, one_row, pairs, spaced
@@ -85,7 +85,7 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
     sheet.fact("created", ago(volume.created, ctx.now))
     sheet.fact("mountpoint", volume.mountpoint)
     _users(sheet, volume.key)
-    volume = redacted(volume)
+    volume = redacted_in(volume, sheet.ctx.snapshot)
     sheet.section("Options", *pairs(volume.options), hang=2)
     sheet.section("Labels", *pairs(volume.labels), hang=2)
     compact = _common(volume.key, ctx, cells, ("driver", volume.driver), ("mountpoint", volume.mountpoint))

@@ -164,8 +164,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 def _redacted(record: Record, snapshot: Snapshot) -> Record:
     """Redacts the free text of a wide table. JSON keeps the true values, on which scripts rely."""
     id = str(record.get("id"))
+    volume = snapshot.volumes.get(f"{record['node_id']}/{record['name']}") if "mountpoint" in record else None
     secrets = service_secrets(
-        snapshot.containers.get(id) or snapshot.services.get(id) or snapshot.tasks.get(id), snapshot
+        snapshot.containers.get(id) or snapshot.services.get(id) or snapshot.tasks.get(id) or volume, snapshot
     )
     texts = {key.title(): record[key] for key in ("name", "command", "labels", "options", "error") if key in record}
     shown = redacted(texts, secrets, snapshot.caches[RedactionCache])

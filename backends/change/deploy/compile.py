@@ -61,8 +61,8 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
             as_object(call.body)["Data"] = base64.b64encode(content).decode()
         if call.path.startswith("/services/") and (mode := file.modes.get(str(as_object(call.body).get("Name")))):
             as_object(call.body)["Mode"] = dict(mode)
-    specs = [as_object(call.body) for call in responder.writes if call.path.startswith("/services/")]
-    add_fingerprints(specs, project.secrets)
+    specs = [as_object(call.body) for call in responder.writes]
+    add_fingerprints([*specs, *(wanted for _, wanted in responder.kept_networks.values())], project.secrets)
     state = await read_stack(recorder.engine, request.name, revisions)
     rotation = Rotation(recorder, state, keeps_manual=not request.options.flag("reset-rotated"))
     responder.writes = await rotation.rewrite(responder.writes)

@@ -32,7 +32,7 @@ from backends.engine.exec import ContainerGone, NoShell
 from backends.errors import ApiError, BackendError, Conflict, NotFound, TimedOut
 from backends.model import Kind, Service, Task
 from backends.quoting import command_line
-from backends.redaction import redacted_text
+from backends.redaction import redacted_text, secrets_of
 
 _T = TypeVar("_T")
 #: Seconds between polls of the task's state. Docker has no events for tasks.
@@ -93,7 +93,7 @@ class OneOff:
                 task = await self._launch_as_main_process(request, on_progress)
             ran = self._is_main_process and (task.state == "complete" or "non-zero exit" in task.error)
             if task.state != "running" and not ran:
-                reason = (task.error or f"its task is {task.state}").removesuffix(".")
+                reason = secrets_of(self._original).message(task.error or f"its task is {task.state}").removesuffix(".")
                 message = f"The {self.name} did not start on {self._node}: {reason}."
                 if self._is_main_process and "exec: " in reason:
                     raise ApiError(message, status=400)  # like a failed exec, it has the exit code 126 or 127

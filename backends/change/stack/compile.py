@@ -84,8 +84,8 @@ class CliResponder:
         self.services: dict[str, Spec] = {}
         """The stack's current services, by ID."""
         self._networks: dict[str, Spec] = {}
-        self.kept_networks: dict[str, list[str]] = {}
-        """Maps the name of each existing stack network to its differences from the compose file."""
+        self.kept_networks: dict[str, tuple[Spec, Spec]] = {}
+        """Maps the name of each existing stack network to that network and its definition in the compose file."""
         self.kept: dict[str, str] = {}
         """The IDs of the services that ``keep`` protects, by name."""
         self._responses: dict[str, Any] = {}
@@ -160,7 +160,7 @@ class CliResponder:
                 original=f"dnet-tui cannot preview the API call {call.method} {path}: use the docker CLI",
             )
         if path == "/networks/create" and (existing := self._networks.get(nested(call.body, "Name"))):
-            self.kept_networks[existing["Name"]] = network_differences(existing, as_object(call.body))
+            self.kept_networks[existing["Name"]] = existing, as_object(call.body)
             return {"Id": existing["Id"]}
         self.writes.append(call)
         if rest != "create":
@@ -310,8 +310,8 @@ async def record_writes(
     ``responder`` holds the requests, which were intercepted from the docker CLI. Updates that would change nothing are
     left out.
     """
-    for name, differences in sorted(responder.kept_networks.items()):
-        if differences:
+    for name, pair in sorted(responder.kept_networks.items()):
+        if differences := network_differences(*pair):
             recorder.ignored.append(f"network {name}")
             recorder.warnings.append(
                 f"The existing network {name} keeps its settings: it has {', '.join(differences)}. To apply the file, "

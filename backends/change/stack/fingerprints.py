@@ -1,6 +1,7 @@
-"""Records in a service label which values only the deploy knows to be secrets, so that later commands hide them too.
+"""Records in a label which values only the deploy knows to be secrets, so that later commands hide them too.
 
 An example is ``${ADMIN_PASSWORD}`` among a command's arguments. A change to a service label restarts no task.
+Networks, secrets and configs get their own label. Volumes do not, because a changed mount would restart tasks.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from backends.redaction.values import FINGERPRINTS_LABEL, MAX_FINGERPRINTS, fing
 
 
 def add_fingerprints(specs: Sequence[Spec], variables: SecretValues) -> None:
-    """Labels each service spec that has one of the stack's secrets where no pattern recognizes it."""
+    """Labels each spec that has one of the stack's secrets where no pattern recognizes it."""
     secrets = (variables | secrets_of(*specs)).values
     for spec in specs:
         visible = "\0".join(text for _, shown in samples_of(spec) for text in shown)

@@ -13,11 +13,14 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from backends.model import Container, Event, EventSource, Key, Kind, Network, Task, Value
+from backends.model import Container, Event, EventSource, Key, Kind, Network, Service, Task, Value
+from backends.redaction import HIDDEN, RedactionCache
+from backends.redaction.values import FINGERPRINTS_LABEL
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
 from backends.state.fold.relays import set_relays_aside
+from backends.state.secrets import with_safe_error
 from backends.state.wording import exit_text, short_image
 
 #: Seconds for which a removal is still remembered after a full list, since older responses from other nodes may follow.
@@ -34,7 +37,11 @@ def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
     if listing.kind is Kind.TASK:
         _tasks(draft, listing)
     else:
+        relabelled = _with_new_fingerprints(draft, listing) if listing.kind is Kind.SERVICE else ()
         _objects(draft, set_relays_aside(draft, listing))
+        for task in [task for task in draft.tasks.values() if task.service_id in relabelled] if relabelled else ():
+            if (safe := _redacted(draft, task)) is not task:
+                draft.put(Kind.TASK, task.id, safe)
     draft.touch(listing.at)
 
 
@@ -196,6 +203,24 @@ def _same_start(old: float | None, new: float | None, at: float) -> bool:
 # -- tasks ----------------------------------------------------------------------------------------------
 
 
+def _with_new_fingerprints(draft: SnapshotDraft, listing: Listing) -> set[str]:
+    """Returns the IDs of the listed services that identify secrets which their stored tasks may still show."""
+    known = draft.services
+    return {
+        service.id
+        for service in cast("Sequence[Service]", listing.items[listing.start : listing.stop])
+        if (label := service.labels.get(FINGERPRINTS_LABEL))
+        and (service.id not in known or known[service.id].labels.get(FINGERPRINTS_LABEL) != label)
+    }
+
+
+def _redacted(draft: SnapshotDraft, task: Task) -> Task:
+    service, old = draft.services.get(task.service_id), draft.tasks.get(task.id)
+    if service is None and old is not None and HIDDEN in old.error:  # a task outlasts its service
+        return replace(task, error=old.error)
+    return with_safe_error(task, service, draft.field("caches")[RedactionCache])
+
+
 def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
     """Drops the cached tasks of removed services. Otherwise they would stay until all tasks are fetched again."""
     services = draft.services
@@ -225,7 +250,9 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
     for task in tasks:
         old = old_tasks.get(task.id)
         if old is None or (task != old and task.version >= old.version):
-            differing.append((old, task))
+            new = _redacted(draft, task) if task.error else task
+            if new != old:
+                differing.append((old, new))
     for _, task in differing:
         draft.put(Kind.TASK, task.id, task)
     reportable = [(o, t) for o, t in differing if last_full is not None or t.service_id in before]

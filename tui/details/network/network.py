@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from backends.model import Network, Snapshot
 from backends.quoting import command_line
+from backends.redaction import redacted
 from backends.state.addresses import AddressUse
 from backends.state.health import network_health
 from backends.state.relations import relations
@@ -93,8 +94,8 @@ def network_detail(network: Network, ctx: RenderContext, cells: int, *, full: bo
     _tree(sheet, network)
     _driver(sheet, network)
     if full:
-        sheet.facts("labels", pairs(network.labels))
-        sheet.facts("options", pairs(network.options))
+        sheet.facts("labels", pairs(redacted(network).labels))
+        sheet.facts("options", pairs(redacted(network).options))
     compact = _compact(network, ctx, cells)
     if network.name in BUILT_IN and not network.is_swarm:
         return sheet.detail(network.name, compact, command_line("docker network inspect", network.name))
