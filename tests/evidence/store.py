@@ -55,5 +55,6 @@ def diagnoses(family: str, name: str) -> list[Diagnosis]:
 def lab_tests() -> set[tuple[str, str]]:
     """Returns the family and name of each lab test that is to be recorded."""
     command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "-p", "no:cacheprovider", *_LAB_FILES]
-    listing = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True, check=True).stdout
-    return set(re.findall(r"(?m)^tests/\w+/(\w+)\.py::(.+)$", listing))
+    listing = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True)
+    assert listing.returncode == 0, listing.stdout + listing.stderr
+    return set(re.findall(r"(?m)^tests/\w+/(\w+)\.py::(.+)$", listing.stdout))

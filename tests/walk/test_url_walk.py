@@ -50,7 +50,6 @@ ROUTER = "-l traefik.http.routers.NAME"
 CATCH_ALL = "HostRegexp(`^[a-z]+[.]lab[.]test$`)"
 ON_MANAGER = f"{PUBLIC} --constraint=node.role==manager {traefik.SOCKET}"
 #: A web server with TLS, from this machine's programs and a certificate of the fixture.
-TLS_OPTIONS = "--secret=site0.pem --stop-signal=KILL " + " ".join(mounted("/usr/bin/openssl", "/openssl"))
 TLS_SERVER = ("/openssl", "s_server", "-www", "-accept", "443", "-cert", "/run/secrets/site0.pem")
 
 
@@ -407,7 +406,8 @@ def test_proxy_without_an_overlay_network(edge: Lab) -> None:
 @slow
 def test_backend_that_expects_tls(edge: Lab) -> None:
     # GIVEN a backend with TLS, and a Traefik that does not verify backends
-    create(edge, "vault", f"{HEALTHY.replace('port=80', 'port=443')} {TLS_OPTIONS}", *TLS_SERVER)
+    options = "--secret=site0.pem --stop-signal=KILL " + " ".join(mounted("/usr/bin/openssl", "/openssl"))
+    create(edge, "vault", f"{HEALTHY.replace('port=80', 'port=443')} {options}", *TLS_SERVER)
     try:
         with second_traefik(edge, "--serversTransport.insecureSkipVerify=true"):
             wait_routed(edge, "vault")

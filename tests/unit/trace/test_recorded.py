@@ -27,7 +27,7 @@ _WITHOUT_RECORDING = {
 }
 
 
-@pytest.mark.parametrize(("family", "name"), _RECORDED)
+@pytest.mark.parametrize(("family", "name"), _RECORDED, ids=str)
 def test_replay_names_the_cause_place_and_fix_of_the_lab(family: str, name: str) -> None:
     for diagnosis in store.diagnoses(family, name):
         player = Player(diagnosis)
