@@ -173,7 +173,19 @@ FAULTS = {
     "vxlan legacy": _rule(DB, W, f"filter INPUT {_VXLAN}", "vxlan-blocked", "iptables-legacy", "iptables-legacy"),
     "vxlan nftables": _nft(DB, W, "inet", "input", "udp dport 4789 drop", "vxlan-blocked"),
     "vxlan loss": _rule(
-        DB, W, "filter INPUT -p udp --dport 4789 -m statistic --mode nth --every 4 --packet 0 -j DROP", "packet-loss"
+        # No virtual IP: by chance, a second connection could take all the drops from the pings, or lose each SYN.
+        "web guest:80",
+        W,
+        "filter INPUT -p udp --dport 4789 -m statistic --mode nth --every 3 --packet 0 -j DROP",
+        "packet-loss",
+        also=PacketFault(
+            "",
+            W,
+            "docker run -d --name guest --network back $BOX; "
+            "until docker exec guest ping -c 1 -W 1 tasks.web; do sleep 0.2; done",
+            "docker rm -f guest",
+            "",
+        ),
     ),
     "large vxlan": _rule(DB, M, "filter INPUT -p udp --dport 4789 -m length --length 1000:9000 -j DROP", "mtu"),
     "underlay blackhole": _added(
