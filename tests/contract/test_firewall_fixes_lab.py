@@ -166,7 +166,8 @@ def test_the_printed_rules_make_a_default_deny_node_work(swarm: Lab, format: str
     node, deny = _DENY_ALL[format]
     shell(swarm, node, deny)
     try:
-        assert findings(swarm)
+        # The doctor reports what both of its rounds find, and the other nodes may go down between them.
+        wait_for(lambda: bool(findings(swarm)), "a finding", 90)
         # WHEN the output for that node is run there
         (record,) = objects(diagnose(swarm, "firewall", "--node", node, "--json"))
         assert record["format"] == format
