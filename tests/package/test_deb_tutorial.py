@@ -34,13 +34,15 @@ class KeylessWalk(Walk):
         app.keys("Enter")
         app.wait("SWMTKN")
         app.answer("w")
-        app.until(lambda screen: token in "".join(screen.split()), "the token")
+        app.wait(token[:40])
         two.docker("swarm", "join", "--token", token, one.address)
         app.keys("2")
         self.row(r"two +worker +● ready")
 
-    def open_a_shell_on_two(self) -> None:
-        self.app.keys("x")
+    def list_containers(self) -> None:
+        self.app.keys("6")
+        self.row("two +not connected")
+        self.app.keys("A")
         self.app.wait("Connect through the relay (temporary)")
         self.app.answer("y")
 

@@ -131,9 +131,10 @@ def test_update_to_missing_image_pauses_and_rolls_back(app: Tmux, hello: str) ->
     app.type("lab/nowhere:1")
     app.wait("2 tasks restart, 1 at a time")
     app.keys("Enter")
-    app.wait("Update hello?")
-    app.answer("y")
-    # THEN the failure is shown with the engine's error
+    # THEN the plan predicts the failure
+    app.wait("lose replicas unless a pull succeeds")
+    app.answer("Tab", "Enter")
+    # AND the failure is shown with the engine's error
     app.wait("The update of hello paused. No such image")
     # WHEN it is rolled back THEN it runs again
     app.keys("C-l")

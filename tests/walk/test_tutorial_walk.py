@@ -220,13 +220,13 @@ class Walk:
         app.keys("Enter")
         self.row("webapp1")
 
-    def open_a_shell_on_two(self) -> None:
-        self.app.keys("x")
+    def list_containers(self) -> None:
+        self.app.keys("6")
 
     def make_a_table(self) -> None:
         """In a shell in the container on the other machine, with the database's own client."""
         app = self.app
-        self.open_a_shell_on_two()
+        app.keys("x")
         app.wait("exit or ctrl+] to return")
         app.type(f"mysql -p{seed_images.PASSWORD}")
         app.keys("Enter")
@@ -277,7 +277,7 @@ class Walk:
         self.make_a_service(("Down", "Down"), "webapp1", "8001:80", ())
         self.make_a_service(("Down",), "mysql", "3306:3306", ("Down",))
         # THEN the list shows which container runs on which node
-        app.keys("6")
+        self.list_containers()
         self.row(r"webapp1\.1 +one ")
         self.row(r"mysql\.1 +two ")
         self.checkpoint("containers", "webapp1.1", "mysql.1")

@@ -28,7 +28,7 @@ _BURST, _TURNS = 0.002, 12
 _REPLY_LIMIT = 65536
 #: Exit codes of a shell killed by a signal: 128 plus SIGHUP, SIGKILL or SIGTERM.
 _KILLED = frozenset({129, 137, 143})
-_MEANING = {126: "not executable", 127: "not found", 130: "interrupted", 137: "killed", 143: "terminated"}
+_MEANING = {126: "could not be started", 127: "not found", 130: "interrupted", 137: "killed", 143: "terminated"}
 #: Undoes what a program may have set: scroll region, style, character set, cursor, key, mouse and paste modes.
 _RESET = "\x1b7\x1b[r\x1b8\x1b[0m\x1b(B\x0f\x1b[4l\x1b[?7;25h\x1b>\x1b[?1;9;1000;1002;1003;1004;1006;2004l"
 _ids = itertools.count(1)

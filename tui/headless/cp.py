@@ -93,9 +93,9 @@ async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production:
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:
         if args.confirm != name:
-            raise Declined(f"--confirm must be {name}, because this context is marked production.")
+            raise Declined(f"--confirm must be {name}, because this cluster is marked production.")
     elif production or (overwrite.risk and not args.yes):
-        why = "This context is marked production"
+        why = "This cluster is marked production"
         if not plain.can_ask():
             need = f"{why}; it needs --confirm {name}" if production else "Cannot ask without a terminal; use --yes"
             raise Declined(f"{loss} {need}.")

@@ -171,7 +171,7 @@ async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: boo
 
 
 async def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
-    why = "the swarm would lose quorum" if plan.fatal else "this context is marked production"
+    why = "the swarm would lose quorum" if plan.fatal else "this cluster is marked production"
     if args.confirm:
         if args.confirm != plan.confirmation_text:
             raise UsageError(f"--confirm must be {plan.confirmation_text}, because {why}")

@@ -87,11 +87,11 @@ async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
     if not plain.can_ask():
         also = " too" if args.confirm else ""
         raise UsageError(
-            f"--via-swarm: this context is marked production; it needs {command_line('--confirm', names[0])}{also}"
+            f"--via-swarm: this cluster is marked production; it needs {command_line('--confirm', names[0])}{also}"
         )
     plain.note(f"--via-swarm starts {_WHAT} on nodes that this command needs but SSH cannot reach.")
     plain.note("It bypasses their SSH access controls and login logs.")
-    if await plain.prompt(f"This context is marked production. Type {names[0]}: ") not in names:
+    if await plain.prompt(f"This cluster is marked production. Type {names[0]}: ") not in names:
         raise UsageError("cancelled; nothing was started")
 
 

@@ -50,5 +50,5 @@ def not_checked(unknown: Iterable[tuple[str, str]]) -> Iterator[str]:
     for things, names in groups.items():
         yield (
             f"Not checked on {listing(names)}: {listing(things)}. "
-            "The check needs SSH or dnet-tui's relay service (--via-swarm)."
+            "The check needs SSH or dnet-tui's relay service (:link or --via-swarm)."
         )
