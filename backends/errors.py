@@ -94,7 +94,9 @@ class ReadOnly(BackendError):
 
     def __init__(self, why: bool | str = True) -> None:
         if isinstance(why, str):
-            super().__init__(why, hint="The configuration is read at startup; `dnet-tui config` lists any other errors.")
+            super().__init__(
+                why, hint="The configuration is read at startup; `dnet-tui config` lists any other errors."
+            )
         else:
             super().__init__("This session is read-only.", hint="--readonly or the configuration forbids changes.")
 

@@ -18,15 +18,17 @@ from hypothesis import HealthCheck, settings
 pytest_plugins = ["tests.evidence.plugin", "tests.lab.fixtures", "tests.timeouts"]
 
 #: Lab tests that run first, so that no worker is left alone with one of them at the end.
-_SLOWEST = {
+_SLOWEST = [
     f"test_{name}"
     for name in (
+        *("fixes_walk", "packet_faults_walk", "url_walk", "relay_service_endings_lab", "firewall_fixes_lab"),
+        *("relay_service_firewalls_lab", "timeline_faults_lab", "recording_lab", "deb_tutorial", "image", "roots"),
         *("plans", "trace_walk", "change_walk", "headless_ssh_walk", "rollout_walk", "swarm_walk", "flows_walk"),
         *("lab", "ssh_contract", "copies_lab", "ssh_lab", "logs_lab", "swarm_far_lab"),
-        *("relay_service_lab", "relay_service_commands_lab", "relay_service_endings_lab", "one_shot_walk"),
-        *("packet_faults_walk", "deploy_walk", "tutorial_walk", "fixes_walk", "url_walk", "firewall_fixes_lab"),
+        *("relay_service_lab", "relay_service_commands_lab", "one_shot_walk"),
+        *("deploy_walk", "tutorial_walk", "timeline_lab"),
     )
-}
+]
 
 
 def pytest_configure() -> None:
@@ -67,7 +69,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if (seed := config.getoption("shuffle")) is not None:
         items.sort(key=lambda item: random.Random(f"{seed} {item.path.name}").random())
     else:
-        items.sort(key=lambda item: not (item.get_closest_marker("lab") and item.path.stem in _SLOWEST))
+        rank = {name: index - len(_SLOWEST) for index, name in enumerate(_SLOWEST)}
+        items.sort(key=lambda item: rank.get(item.path.stem, 0) if item.get_closest_marker("lab") else 0)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -27,7 +27,7 @@ wanted() {
     printf '%s\n' conntrack nftables haproxy
     if [ "$scope" = all ]; then
         # For load balancers, bridge filters, the relay on ARM, the journal and the packages.
-        printf '%s\n' ipvsadm kmod ebtables qemu-user systemd debootstrap
+        printf '%s\n' ipvsadm kmod ebtables ipset qemu-user systemd debootstrap
     fi
     # Debian 13 split the client off; Debian 12 and Ubuntu ship it in docker.io.
     if apt-cache show docker-cli >/dev/null 2>&1; then

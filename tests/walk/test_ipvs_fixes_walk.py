@@ -85,7 +85,7 @@ def _require(module: str, *programs: str) -> None:
         pytest.skip(f"{missing[0]} is not installed")
     is_loaded = Path("/sys/module", module).is_dir()
     if not is_loaded and (not shutil.which("modprobe") or subprocess.run(["modprobe", "-nq", module]).returncode):
-        pytest.skip(f"the kernel lacks {module}")
+        pytest.skip(f"the kernel lacks {module}: use a machine with a distribution's kernel")
 
 
 @pytest.fixture(scope="module")

@@ -79,7 +79,7 @@ def proxy(lab: Lab, port: int, *words: str, role: str = "manager") -> Iterator[N
 
 def caddy_words() -> tuple[str, ...]:
     if not CADDY:
-        pytest.skip("set DNET_LAB_CADDY")
+        pytest.skip("needs caddy-docker-proxy: set DNET_LAB_CADDY to its program")
     return (SOCKET, *mounted(CADDY, "/caddy"), "--entrypoint=/caddy", BOX, "docker-proxy", "--polling-interval=1s")
 
 

@@ -13,10 +13,8 @@ from backends.change.line import parse_line
 from backends.change.run.bound import Prepared
 from backends.change.run.watch import interest_for
 from backends.change.stack.revisions import read_stack, references
-from tests import needs
 from tests.contract.test_changer_contract import ChangerHarness
 
-needs_compose = needs.needs_compose
 DEPLOY = "dnet-tui deploy --resolve-image never --skip-checks"
 
 

@@ -15,7 +15,7 @@ from backends.change.line import parse_line
 from backends.change.spec import image_of
 from backends.errors import ApiError, NotFound, TimedOut
 from backends.newer_images import compare
-from tests.unit.change.deploy.support import needs_compose
+from tests.needs import needs_compose
 
 DEPLOY, ROLLBACK = "dnet-tui deploy", "dnet-tui rollback s"
 A, B = "a.test/app:1", "b.test/app:1"

@@ -4,7 +4,7 @@ import copy
 
 import pytest
 
-from tests.unit.change.deploy.support import needs_compose
+from tests.needs import needs_compose
 
 CONSTRAIN = "docker service update --constraint-add node.role==worker api"
 ROLLBACK = "docker service rollback api"

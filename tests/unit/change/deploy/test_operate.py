@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.change.stack.order import HEALTHY, STARTED, in_dependency_order
 from backends.change.steps import ApiCall
-from tests.unit.change.deploy.support import needs_compose
+from tests.needs import needs_compose
 
 
 def order(names, depends_on):

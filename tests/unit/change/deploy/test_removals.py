@@ -11,7 +11,8 @@ from backends.change.deploy.rotation import Rotation
 from backends.change.stack import history, lock
 from backends.change.stack.revisions import KEPT, Revision, RevisionData, StackState
 from backends.change.steps import Recorder
-from tests.unit.change.deploy.support import DEPLOY, needs_compose
+from tests.needs import needs_compose
+from tests.unit.change.deploy.support import DEPLOY
 from tests.unit.change.scripted import Scripted
 
 STACK = "com.docker.stack.namespace"

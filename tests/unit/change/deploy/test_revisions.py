@@ -16,7 +16,8 @@ from backends.change.stack.lock import LockUnavailable, StackLock
 from backends.change.stack.revisions import object_name, revision_of
 from backends.errors import ApiError
 from tests.contract.test_recover import Interruption
-from tests.unit.change.deploy.support import DEPLOY, needs_compose
+from tests.needs import needs_compose
+from tests.unit.change.deploy.support import DEPLOY
 
 pytestmark = needs_compose
 BROKEN = {"image": "broken"}

@@ -10,7 +10,8 @@ import pytest
 
 from backends.change.stack import history
 from tests.contract.test_recover import Interruption
-from tests.unit.change.deploy.support import DEPLOY, needs_compose
+from tests.needs import needs_compose
+from tests.unit.change.deploy.support import DEPLOY
 
 pytestmark = needs_compose
 

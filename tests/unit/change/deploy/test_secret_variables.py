@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.api import Interest
 from backends.model import Kind
 from backends.recording.redacting import Redactor
-from tests.unit.change.deploy.support import needs_compose
+from tests.needs import needs_compose
 from tests.unit.headless.test_arguments import parse
 from tests.unit.test_planted_secrets import MARK, assert_clean
 from tui.details.describe import describe

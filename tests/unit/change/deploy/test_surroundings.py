@@ -11,7 +11,8 @@ from backends.change.stack.compose_file import ComposeFile
 from backends.change.stack.loopback import loopback_ports, written_ports
 from backends.change.stack.remains import read_remains
 from backends.change.steps import ApiCall
-from tests.unit.change.deploy.support import DEPLOY, needs_compose
+from tests.needs import needs_compose
+from tests.unit.change.deploy.support import DEPLOY
 
 DOCKER = "docker stack deploy --resolve-image never -c compose.yaml"
 both_commands = pytest.mark.parametrize("command", [DEPLOY, DOCKER], ids=["own", "docker"])
