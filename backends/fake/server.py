@@ -42,6 +42,8 @@ from backends.fake.world import FakeHost
 
 _LOG = logging.getLogger(__name__)
 _VERSION_PREFIX = re.compile(r"^/v\d+\.\d+(?=/)")
+#: Event loop iterations from accepting a connection to the start of its handler.
+_ACCEPT_TURNS = 4
 
 
 class FakeServer:
@@ -59,7 +61,7 @@ class FakeServer:
         self.socket_path = ""
         """Path of the Unix socket. If it is empty, ``start`` creates the socket in a temporary directory."""
         self._folder: str | None = None
-        self._server: asyncio.AbstractServer | None = None
+        self._server: asyncio.Server | None = None
         self._background: list[asyncio.Task[None]] = []
         self.child_servers: dict[tuple[str, str], FakeServer] = {}
         """Servers that this server has started for other hosts. The key is ``(name, "")`` for a swarm node, and
@@ -91,9 +93,14 @@ class FakeServer:
 
         Docker events are still recorded, so a client can catch up afterwards with ``GET /events?since=``.
         """
-        if self._server is not None:
-            self._server.close()
-            self._server = None
+        server, self._server = self._server, None
+        if server is not None:
+            # asyncio leaks a connection that it has accepted but not yet served when the server closes.
+            with contextlib.closing(server):
+                for listener in server.sockets:
+                    server.get_loop().remove_reader(listener)
+                for _ in range(_ACCEPT_TURNS):
+                    await asyncio.sleep(0)
         tasks = list(self._connections)
         for task, writer in list(self._connections.items()):
             writer.transport.abort()

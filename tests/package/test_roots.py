@@ -125,7 +125,7 @@ def test_all_bundled_parts_have_their_licence() -> None:
     text = (DIST / NAME / "share/doc/dnet-tui/licenses.txt").read_text()
     parts = {name.lower().replace("_", "-") for name in re.findall(r"^={79}\n(\S+?)-\d", text, re.MULTILINE)}
     locked = set(re.findall(r"^([\w-]+)==", (REPOSITORY / "requirements.txt").read_text(), re.MULTILINE))
-    assert parts == locked - {"pywin32"} | {"python", "openssl", "zlib1g", "libffi7"}
+    assert parts == locked - {"pywin32"} | {"python", "openssl", "sqlite", "zlib1g", "libffi7"}
     assert "pyavt" in parts
     assert re.search(r"^Contains avt \S+ Apache-2.0$", text, re.MULTILINE)
 

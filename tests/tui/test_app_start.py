@@ -131,8 +131,9 @@ async def test_failing_action_is_reported_without_a_crash() -> None:
         assert "roof" not in screen_text(app)
 
 
-async def test_unrelated_change_renders_no_rows() -> None:
-    # GIVEN a quiet screen
+async def test_unrelated_change_renders_no_rows(monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a quiet screen, without the timer that renders ages again
+    monkeypatch.setattr("tui.widgets.table.ResourceTable.tick", lambda *_: None)
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))

@@ -166,9 +166,8 @@ async def test_invalid_option_skips_only_that_target(tmp_path: Path, program: st
         await target_resolver.node("worker-1")
 
 
+@pytest.mark.parametrize("program", ["ssh -G"], indirect=True)  # asyncssh's reader does expand it
 async def test_proxy_command_shell_syntax_is_not_expanded(tmp_path: Path, program: str) -> None:
-    if not program:
-        pytest.skip("asyncssh's reader has no such exception")
     text = "Host worker-1\n  ProxyCommand ~/bin/way '${KEEP}' %h %%h\n"
     (target,) = (await resolver(tmp_path, program, text, KEEP="changed").node("worker-1")).targets
     assert target.proxy_command == "~/bin/way '${KEEP}' worker-1 %h"
