@@ -230,7 +230,8 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Dia
             yield from _unchecked_pull(use, lacking, "the registry was not asked", compiled)
         return
     cause = LookupFailure.of(use.failure)
-    if cause is LookupFailure.DENIED and use.uses_stored_login and not use.drops_digest:
+    may_be_allowed = cause is LookupFailure.DENIED and use.uses_stored_login and not use.drops_digest
+    if may_be_allowed and (use.stops_first or not lacking):
         why = "that needs the service's stored login, which cannot be checked"
         yield from _unchecked_pull(use, lacking, why, compiled)
         return
