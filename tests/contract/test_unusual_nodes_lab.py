@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 import os
 import shlex
+import time
 from collections.abc import Iterator
 
 import pytest
 
+from backends.faults.view import SETTLE_TIME
 from backends.relay import specs
 from tests.contract.test_relay_service_lab import serve, swarm
 from tests.lab import lab as labs
@@ -58,6 +60,7 @@ def unusual() -> Iterator[Lab]:
         manager.docker("network", "create", "-d", "overlay", "shop")
         manager.docker(*CREATE, "--name=web", "--mode=global", "--network=shop", "--endpoint-mode=dnsrr", BOX)
         timed("the service runs", lambda: sample.running_tasks(manager) == {"web": 2})
+        time.sleep(SETTLE_TIME)  # the doctor ignores the entries of younger tasks
         yield lab
 
 
@@ -85,8 +88,9 @@ def test_the_doctor_finds_and_fixes_a_wrong_entry_in_the_snaps_namespaces(unusua
     for mac in entries():
         snap.run("sh", "-c", f"{enter} bridge fdb replace {mac} dev vxlan0 dst {snap.address} self permanent")
     # WHEN the doctor's fixes are run as printed
-    stale = [one for one in rows(unusual, "doctor", code=1) if one["cause"] == "stale-forwarding"]
+    faults = rows(unusual, "doctor", code=1)
+    stale = [one for one in faults if one["cause"] == "stale-forwarding"]
     for fault in stale:
         unusual.nodes[fault["fix_on"]].run("sh", "-ec", fault["fix"])
     # THEN each has repaired an entry
-    assert len(entries()) == len(stale) > 0
+    assert len(entries()) == len(stale) > 0, json.dumps(faults)
