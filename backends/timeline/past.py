@@ -79,6 +79,15 @@ def slots_of(tasks: Iterable[Task]) -> dict[tuple[str, int | str], list[Task]]:
     return slots
 
 
+def _merged_tasks(sources: Sources) -> Iterable[Task]:
+    """Merges recorded and live tasks. A finished task keeps its recorded time, which a restarted engine overwrites."""
+    tasks = {task.id: task for task in sources.recorded.tasks}
+    for task in sources.tasks:
+        old = tasks.get(task.id)
+        tasks[task.id] = replace(task, since=old.since) if old and old.is_over and old.state == task.state else task
+    return tasks.values()
+
+
 class Past:
     """The events, tasks and logs for one timeline, indexed for the functions that detect incidents."""
 
@@ -101,8 +110,9 @@ class Past:
         """The IDs of dnet-tui's temporary services."""
         self.events = self._merged_events()
         """Docker events by object type, such as ``container``, oldest first."""
-        latest = (*sources.recorded.tasks, *sources.tasks)
-        self.tasks = {task.id: self._corrected(task) for task in latest if task.service_id not in self.own}
+        self.tasks = {
+            task.id: self._corrected(task) for task in _merged_tasks(sources) if task.service_id not in self.own
+        }
         self.slots = slots_of(self.tasks.values())
         self.pruned = self._pruned_until()
         self.successors = {old.id: new for slot in self.slots.values() for old, new in pairwise(slot)}

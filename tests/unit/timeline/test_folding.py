@@ -14,6 +14,7 @@ from backends.model import (
     ContainerDetail,
     EngineInfo,
     Event,
+    HealthProbe,
     Key,
     Kind,
     ManagerStatus,
@@ -424,6 +425,33 @@ def test_secrets_in_errors_are_redacted_and_evidence_is_limited() -> None:
 
     assert "hunter2" not in repr(loop)
     assert (loop.count, len(loop.evidence)) == (500, 41)
+
+
+def test_the_recording_keeps_a_downtime_exact_after_the_engine_renews_the_times_of_finished_tasks() -> None:
+    first, second = failed("t1", 1, 2000, 1), task("t2", 2000, "running", 2004)
+    recorded = Recorded(spans=[(1000, NOW)], tasks=(first, second), running=[second])
+
+    before, after = (
+        summaries(fold(replace(first, since=at, updated=at), second, recorded=recorded)) for at in (2000, 8000)
+    )
+
+    assert "down for 4 s" in before[0][1]
+    assert after == before
+
+
+def test_the_output_of_a_health_check_hides_the_secrets_of_its_service() -> None:
+    labels = {"com.docker.swarm.service.id": "db"}
+    container = Container(id=CONTAINER, name="db.1", labels=labels, state="running", health="unhealthy")
+    detail = ContainerDetail(
+        id=CONTAINER, health_log=(HealthProbe(end=2000, exit_code=1, output="Zq7-hunter2 was rejected"),)
+    )
+
+    timeline = fold(
+        services=(replace(DB, env=("PASSWORD=Zq7-hunter2",)),), worker=node(containers=[(container, detail)])
+    )
+
+    assert "*** was rejected" in repr(timeline.incidents)
+    assert "Zq7" not in repr(timeline.incidents)
 
 
 def test_the_request_to_stop_a_task_does_not_move_its_start() -> None:
