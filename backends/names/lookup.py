@@ -11,11 +11,12 @@ from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.faults.rules import faults
 from backends.faults.view import NetworkState, read
-from backends.model import Key, Kind, Snapshot, Task
+from backends.model import Key, Kind, Snapshot
 from backends.names.compare import Comparer, NameComparison
 from backends.names.expected import NameEntry, expected_names
 from backends.probe import responses
 from backends.state.relations import relations
+from backends.state.secrets import safe_tasks
 from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
 from backends.trace.evidence import MAX_REPLICAS
 
@@ -135,7 +136,7 @@ async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Coll
     except BackendError:
         return view
     other_tasks = {id: one for id, one in cluster.snapshot.tasks.items() if one.service_id not in services}
-    snapshot = replace(cluster.snapshot, tasks=other_tasks | {one.id: one for one in tasks if isinstance(one, Task)})
+    snapshot = replace(cluster.snapshot, tasks=other_tasks | safe_tasks(tasks, cluster.snapshot))
     return replace(view, snapshot=snapshot)
 
 

@@ -20,8 +20,7 @@ from backends.api import Capability, Engine
 from backends.change.run.journal import Journal
 from backends.errors import BackendError, NotFound, TimedOut
 from backends.model import Container, ContainerDetail, Event, Kind, LinkState, Network, Snapshot, Task
-from backends.redaction import RedactionCache
-from backends.state.secrets import with_safe_error
+from backends.state.secrets import safe_tasks
 from backends.state.waiting import wait_until
 from backends.timeline.folding import fold_timeline
 from backends.timeline.host_logs import HostReport, log_command, parse_report
@@ -140,8 +139,7 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
         tasks: Sequence[Task] = tuple(snapshot.tasks.values())
         if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > _FRESH:
             tasks = await attempt("task history", cast("Awaitable[Sequence[Task]]", engine.list(Kind.TASK)), tasks)
-            cache = snapshot.caches[RedactionCache]
-            tasks = [with_safe_error(task, snapshot.services.get(task.service_id), cache) for task in tasks]
+            tasks = tuple(safe_tasks(tasks, snapshot).values())
         return tasks, await attempt("task specs", read_task_changes(engine, snapshot, tasks, since), {})
 
     if journal is not None:

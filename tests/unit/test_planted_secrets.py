@@ -33,7 +33,7 @@ from backends.redaction import SecretValues, redacted, secrets_of
 from backends.redaction.values import FINGERPRINTS_LABEL, fingerprint
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
-from backends.state.secrets import redacted_in, service_secrets
+from backends.state.secrets import redacted_in, safe_tasks, service_secrets
 from backends.timeline.spec_changes import describe_changes, read_task_changes
 from backends.wire import decode
 from backends.wire.detail import container_detail
@@ -308,6 +308,7 @@ def test_a_task_error_hides_a_quoted_or_fingerprinted_secret(secret, quoted):
     assert error_of(error, Env=[f"PASSWORD={secret}"]) == shown
     service = Kind.SERVICE, [Service(id="s1", labels={FINGERPRINTS_LABEL: fingerprint(secret)})]
     task = Kind.TASK, [Task(id="t1", service_id="s1", state="failed", error=error)]
+    assert safe_tasks(task[1], Snapshot(services={"s1": service[1][0]}))["t1"].error == shown
     for order in ([service, (Kind.TASK, []), task], [task, service], [service, task, (Kind.SERVICE, []), task]):
         result = fold(Snapshot(), [Listing(*each, at, authority=True) for at, each in enumerate(order, 1)])
         assert result.snapshot.tasks["t1"].error == shown

@@ -59,13 +59,14 @@ from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
 from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound, NotManager, ReadOnly
-from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Task, Value
+from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Value
 from backends.model.relay import is_relay
 from backends.network_survey import survey
 from backends.redaction import redacted_text
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope
+from backends.state.secrets import safe_tasks
 from backends.state.waiting import wait_until
 from backends.state.wording import listing
 
@@ -616,7 +617,8 @@ async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager
     except NotFound:
         tasks = await manager.list(Kind.TASK)
     others = {id: task for id, task in snapshot.tasks.items() if task.service_id not in wanted}
-    return replace(snapshot, tasks=others | {t.id: t for t in tasks if isinstance(t, Task) and t.service_id in wanted})
+    fetched = {id: task for id, task in safe_tasks(tasks, snapshot).items() if task.service_id in wanted}
+    return replace(snapshot, tasks=others | fetched)
 
 
 async def _with_history_limit(snapshot: Snapshot, manager: Engine) -> Snapshot:

@@ -12,6 +12,7 @@ from backends import quoting
 from backends.change.plan import Plan
 from backends.errors import BackendError
 from backends.model import Image, Key, Kind, Service, Task
+from backends.state.secrets import safe_tasks
 from backends.state.wording import listing, short_image
 from tui.actions.changing import LinePreview, name_in_line, preview_line
 from tui.actions.spec import Ui
@@ -167,7 +168,7 @@ class ScalePrompt(_ServicePrompt):
             tasks = await self._ui.cluster.engine.list(Kind.TASK)
         except BackendError:
             return  # free capacity stays unknown
-        self._tasks = MappingProxyType({task.id: task for task in tasks if isinstance(task, Task)})
+        self._tasks = MappingProxyType(safe_tasks(tasks, self._ui.cluster.snapshot))
         self._ui.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
