@@ -104,13 +104,14 @@ def test_the_output_of_a_command_stays_until_a_key(terminal: TerminalProgram) ->
     # GIVEN a command that ends by itself
     terminal.send(b"6")
     assert terminal.when(lambda data: b"blackbox-exporter" in visible(data))
-    terminal.send(b":exec blackbox-exporter -- ls")
-    assert terminal.when(lambda data: "exporter -- ls" in screen(data))
+    terminal.send(b":exec blackbox-exporter -- sh -c 'ls /'")
+    assert terminal.when(lambda data: "exporter -- sh -c 'ls /'" in screen(data))
     # WHEN it is run THEN its output is shown, and how it ended
     offset = terminal.written
     terminal.send(b"\r")
     assert terminal.when(lambda data: b"press any key to return" in visible(data), offset=offset)
     assert b"exited with code 0" in visible(terminal.since(offset))
+    assert b"  sh -c 'ls /'   " in visible(terminal.since(offset))
     assert b"sbin" in visible(terminal.since(offset))
     # WHEN a key is pressed THEN the list is back
     offset = terminal.written

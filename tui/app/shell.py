@@ -17,6 +17,7 @@ from textual.app import SuspendNotSupported
 from backends.api import ExecRequest, ExecSession
 from backends.errors import BackendError, Conflict, NotFound, Unreachable
 from backends.model import Key, Kind
+from backends.quoting import join
 from tui.app.shell_targets import load_replicas, shell_target, successor
 from tui.details.objects import is_connected
 from tui.emulation.shell import Shell, ShellEnd, ShellTarget
@@ -185,7 +186,9 @@ async def _open(
     workspace.hint(f"opening {target.title}")
     session = await (one_off.open(request) if one_off is not None else _start(workspace, key, request))
     target = replace(target, request=request, tools_note=tools_note)
-    command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
+    # As with ssh, a node's shell parses the words again.
+    line = " ".join(session.command) if key.kind is Kind.NODE else join(session.command)
+    command = "the shell" if tools_note else line or "the login shell"
     shell = into or Shell(target, one_off)
     if into is None:
         workspace.shells.open.append(shell)
