@@ -48,8 +48,8 @@ test-simulated: check ## run the linters, type checks and all tests that need no
 
 test-lab: ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev
-	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadfile --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS)
-	$(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ])
+	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadfile --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS); status=$$?; \
+	  $(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
 
 newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest
