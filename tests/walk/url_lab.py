@@ -42,6 +42,7 @@ host = "{name}.lab.test:{port or (443 if scheme == "https" else 80)}"
 one = client.HTTPConnection(host, timeout=1)
 if "{scheme}" == "https":
     context = ssl.create_default_context(cafile="/etc/ssl/certs/ca-certificates.crt")
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as in browsers, and before Python 3.13
     one = client.HTTPSConnection(host, timeout=1, context=context)
 one.request("GET", "/")
 print(one.getresponse().status)
