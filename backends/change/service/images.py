@@ -260,10 +260,13 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Dia
     # Other nodes may have a login or a route that the lookup lacked. A digest shows that the lookup used to work.
     has_worked = had_digest and registry_in(use.before) == registry_in(use.spec)
     is_outage = use.stops_first and (has_worked or use.includes_manager)
+    # A rate limit applies to a login, or else to an address. A stored login may have pulls left.
+    is_anonymous = has_worked or not use.uses_stored_login
+    shares_limit = has_login(use.headers) or (use.includes_manager and is_anonymous)
     is_certain = {
         LookupFailure.MISSING: True,
         LookupFailure.DENIED: not use.uses_stored_login,
-        LookupFailure.RATE_LIMIT: use.stops_first and has_login(use.headers),
+        LookupFailure.RATE_LIMIT: use.stops_first and shares_limit,
         LookupFailure.OUTAGE: is_outage,
         LookupFailure.CERTIFICATE: is_outage,
         LookupFailure.OTHER: False,  # a proxy in front of the engine may have refused only the lookup

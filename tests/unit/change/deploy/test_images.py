@@ -120,7 +120,7 @@ async def test_a_failed_lookup_does_not_take_a_service_down(scene):
     assert not (await scene.plan(f"{docker} --resolve-image changed")).changes
     # AND a tag that no node has is refused
     scene.write("a.test/app:2")
-    for scene.failure in (DOWN, EXPIRED):
+    for scene.failure in (DOWN, EXPIRED, CAUSES["the rate limit of a.test is reached"]):
         assert "the service will go down" in (await scene.plan())[0].message
     # AND other changes keep the digest and the stored login
     scene.write(A, V="2")
