@@ -172,6 +172,8 @@ def _published(pair: Pair) -> HopOutcome:
         message = f"Nothing listens on port {pair.port} on {node}; {pair.target.name} uses the host network."
         return pair.fail(PUBLISHED, FaultCause.NOT_LISTENING, message, node=node)
     message = f"{pair.evidence.protocol.upper()} port {pair.port} is not published on {node}"
+    if (Kind.CONTAINER, pair.b.node_id) not in pair.snapshot.listed_on:
+        message += " by a service (standalone containers were not checked)"
     protocol = pair.evidence.protocol
     fix = command_line("docker service update --publish-add", f"{pair.port}:PORT/{protocol}", "SERVICE")
     if similar := next((one for one in relations(pair.snapshot).ports if pair.port in (one.target, one.port)), None):

@@ -108,6 +108,8 @@ def unreachable_reason(snapshot: Snapshot, node_id: str, can_connect: bool) -> s
     link = snapshot.links.get(node_id)
     if not can_connect:
         reason = link.problem.removesuffix(".") if link is not None else ""
+        if not reason and link is not None and link.state is LinkState.CONNECTING:
+            return f"{name}, which has not responded yet"
         return f"{name}, which is unreachable from here" + (f": {reason}" if reason else "")
     if link is None or link.state is LinkState.CONNECTING:
         return ""

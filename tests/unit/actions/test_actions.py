@@ -206,6 +206,8 @@ def test_shell_reports_why_its_node_is_unreachable(key: Key) -> None:
     link = Link(endpoint="ssh://worker-1", state=LinkState.DENIED, problem="Its host key has changed.")
     container = container_for(replace(swarm(), links={WORKER: link}), key)
     assert str(container).endswith("runs on worker-1, which is unreachable from here: Its host key has changed")
+    slow = Link(endpoint="ssh://worker-1", state=LinkState.CONNECTING)
+    assert str(container_for(replace(swarm(), links={WORKER: slow}), key)).endswith("which has not responded yet")
 
 
 def test_a_services_shell_opens_in_the_healthiest_replica() -> None:

@@ -119,6 +119,16 @@ def test_fault_of_a_load_balancer(name: str) -> None:
     assert fault["fix"].endswith(case.fix)
 
 
+@pytest.mark.parametrize("is_listed", [True, False])
+def test_an_unpublished_port_on_a_node_whose_containers_are_unknown(is_listed: bool, monkeypatch) -> None:
+    diagnosis = store.diagnoses("test_fixes_walk", "test_fix_works[missing nat rule]")[0]
+    for _, fields in diagnosis.snapshots:
+        fields.update({"containers": []} if is_listed else {"containers": [], "listed_on": []})
+    monkeypatch.setattr("tests.evidence.diagnoses.trace_outcome", lambda report: report.fault)
+    fault = Player(diagnosis).outcome()
+    assert (fault.cause.value, "were not checked" in fault.message) == ("port-not-published", not is_listed)
+
+
 @pytest.mark.parametrize("rule", ["-P FORWARD DROP", "-A FORWARD -p IPv4 --ip-proto tcp --ip-dport 80 -j DROP"])
 def test_legacy_ebtables_gets_the_fix_of_ebtables(rule: str) -> None:
     (diagnosis,) = store.diagnoses("test_firewall_kernel_lab", f"test_iptables[bridge-ebtables {rule}-ebtables]")
