@@ -171,6 +171,7 @@ def test_a_recorded_night_has_the_same_incidents_also_after_the_manager_restarts
             try:
                 assert "recording" in recorder.stderr.readline()
                 night = Night(lab, play(lab))
+                wait_for(lambda: "was in a crash loop" in night.timeline().text, "the loop to count as over", 120)
                 before = night.timeline()
                 # WHEN a restart loses the manager's events, and renews the times of running tasks
                 lab.manager.restart_engine()
