@@ -11,12 +11,12 @@ from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.faults.rules import faults
 from backends.faults.view import NetworkState, read
+from backends.fresh_tasks import with_fresh_tasks
 from backends.model import Key, Kind, Snapshot
 from backends.names.compare import Comparer, NameComparison
 from backends.names.expected import NameEntry, expected_names
 from backends.probe import responses
 from backends.state.relations import relations
-from backends.state.secrets import safe_tasks
 from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
 from backends.trace.evidence import MAX_REPLICAS
 
@@ -126,18 +126,11 @@ async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
 
 
 async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Collection[str]) -> NetworkState:
-    """Returns ``view`` with the tasks of ``services`` fetched again.
-
-    Docker emits no events for tasks, so the known tasks may be out of date. A task that was just replaced would then be
-    reported as a DNS problem.
-    """
+    """Fetches the tasks of ``services`` again: one that was just replaced would be reported as a DNS problem."""
     try:
-        tasks = await cluster.engine.list(Kind.TASK, {"service": tuple(services)})
+        return replace(view, snapshot=await with_fresh_tasks(cluster.engine, cluster.snapshot, services))
     except BackendError:
         return view
-    other_tasks = {id: one for id, one in cluster.snapshot.tasks.items() if one.service_id not in services}
-    snapshot = replace(cluster.snapshot, tasks=other_tasks | safe_tasks(tasks, cluster.snapshot))
-    return replace(view, snapshot=snapshot)
 
 
 async def _resolve(

@@ -44,12 +44,6 @@ def with_safe_error(task: Task, service: Service | None, cache: RedactionCache) 
     return task if error == task.error else replace(task, error=error)
 
 
-def safe_tasks(listed: Iterable[object], snapshot: Snapshot) -> dict[str, Task]:
-    """Applies ``with_safe_error`` to tasks that were fetched outside the feed, and returns them by ID."""
-    tasks, cache = (task for task in listed if isinstance(task, Task)), snapshot.caches[RedactionCache]
-    return {task.id: with_safe_error(task, snapshot.services.get(task.service_id), cache) for task in tasks}
-
-
 def volume_secrets(volume: Volume, services: Mapping[str, Service]) -> SecretValues:
     """Returns the secrets that the labels of the services in a volume's stack identify."""
     stack = volume.labels.get(STACK_LABEL)

@@ -19,8 +19,8 @@ import msgspec
 from backends.api import Capability, Engine
 from backends.change.run.journal import Journal
 from backends.errors import BackendError, NotFound, TimedOut
+from backends.fresh_tasks import fetch_tasks
 from backends.model import Container, ContainerDetail, Event, Kind, LinkState, Network, Snapshot, Task
-from backends.state.secrets import safe_tasks
 from backends.state.waiting import wait_until
 from backends.timeline.folding import fold_timeline
 from backends.timeline.host_logs import HostReport, log_command, parse_report
@@ -138,8 +138,7 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
     async def read_tasks() -> tuple[Sequence[Task], dict[str, tuple[str, ...]]]:
         tasks: Sequence[Task] = tuple(snapshot.tasks.values())
         if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > _FRESH:
-            tasks = await attempt("task history", cast("Awaitable[Sequence[Task]]", engine.list(Kind.TASK)), tasks)
-            tasks = tuple(safe_tasks(tasks, snapshot).values())
+            tasks = tuple((await attempt("task history", fetch_tasks(engine, snapshot), snapshot.tasks)).values())
         return tasks, await attempt("task specs", read_task_changes(engine, snapshot, tasks, since), {})
 
     if journal is not None:

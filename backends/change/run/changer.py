@@ -59,6 +59,7 @@ from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
 from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound, NotManager, ReadOnly
+from backends.fresh_tasks import with_fresh_tasks
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Value
 from backends.model.relay import is_relay
 from backends.network_survey import survey
@@ -66,7 +67,6 @@ from backends.redaction import redacted_text
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope
-from backends.state.secrets import safe_tasks
 from backends.state.waiting import wait_until
 from backends.state.wording import listing
 
@@ -221,7 +221,7 @@ class Changer:
         manager = self.cluster.engine
         services = {s.id: s for s in await manager.list(Kind.SERVICE, {"id": ids}) if isinstance(s, Service)}
         snapshot = replace(snapshot, services={**snapshot.services, **services})
-        return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
+        return await _with_history_limit(await with_fresh_tasks(manager, snapshot, ids), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
         """Returns a copy of ``snapshot`` with the current tasks of all services that reserve CPU, memory or host ports.
@@ -240,7 +240,7 @@ class Changer:
                 services={s.id: s for s in services if isinstance(s, Service) and not is_relay(s.name, s.labels)},
             )
         ids = affected_services(snapshot)
-        return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager) if ids else snapshot
+        return await _with_history_limit(await with_fresh_tasks(manager, snapshot, ids), manager) if ids else snapshot
 
     async def _with_tasks(self, request: Request, snapshot: Snapshot, at: float) -> Snapshot:
         """Returns ``snapshot`` plus the current tasks of the services that the docker command ``request`` changes."""
@@ -526,7 +526,7 @@ class Changer:
         if stack is None or not stack.undo:
             return replace(failed, message=f"{cause} There is no earlier revision to roll back to.")
         options = prepared.plan.request.options
-        kept = {name: options.values(name) for name in ("with-registry-auth", "wait-timeout")}
+        kept = {name: options.values(name) for name in ("with-registry-auth", "skip-checks", "wait-timeout")}
         request = StackRollback(
             name=stack.name, revision=str(stack.undo), options=OptionSet.of(StackRollback.flags, kept)
         )
@@ -603,22 +603,6 @@ class Changer:
         entry = with_outcome(result.outcome.entry or prepared.entry, result.outcome)
         with contextlib.suppress(OSError):  # the command is already logged as sent, and it ran regardless
             self.journal.append(entry.ended(result.status, result.message, result.seconds))
-
-
-async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:
-    """Returns a copy of ``snapshot`` with freshly fetched tasks for the given services.
-
-    The engine refuses to filter tasks by a service that has been removed. In that case, this function fetches all tasks
-    and filters them itself.
-    """
-    wanted = set(service_ids)
-    try:
-        tasks = await manager.list(Kind.TASK, {"service": list(service_ids)})
-    except NotFound:
-        tasks = await manager.list(Kind.TASK)
-    others = {id: task for id, task in snapshot.tasks.items() if task.service_id not in wanted}
-    fetched = {id: task for id, task in safe_tasks(tasks, snapshot).items() if task.service_id in wanted}
-    return replace(snapshot, tasks=others | fetched)
 
 
 async def _with_history_limit(snapshot: Snapshot, manager: Engine) -> Snapshot:

@@ -30,7 +30,8 @@ from backends.change.spec import as_object
 from backends.change.steps import inspect, segment
 from backends.engine.exec import ContainerGone, NoShell
 from backends.errors import ApiError, BackendError, Conflict, NotFound, TimedOut
-from backends.model import Kind, Service, Task
+from backends.fresh_tasks import fetch_tasks
+from backends.model import Service, Task
 from backends.quoting import command_line
 from backends.redaction import redacted_text, secrets_of
 
@@ -157,10 +158,12 @@ class OneOff:
         if not self._service:
             raise gone
         try:
-            tasks = await self._changer.engine.list(Kind.TASK, {"service": [self._service]})
+            tasks = await fetch_tasks(
+                self._changer.engine, self._changer.cluster.snapshot, {"service": [self._service]}
+            )
         except NotFound as error:
             raise gone from error
-        return min((task for task in tasks if isinstance(task, Task)), key=lambda t: t.created or 0.0, default=None)
+        return min(tasks.values(), key=lambda t: t.created or 0.0, default=None)
 
     async def open(self, request: ExecRequest) -> ExecSession:
         """Starts a shell or command in the temporary service's container. Raises ``BackendError``."""

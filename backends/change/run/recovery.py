@@ -43,7 +43,8 @@ from backends.change.stack.lock import remove_dead_locks
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import inspect
 from backends.errors import BackendError
-from backends.model import Key, Kind, Service, Task
+from backends.fresh_tasks import fetch_tasks
+from backends.model import Key, Kind, Service
 from backends.state.service_health import rollback_left_open
 from backends.state.wording import listing, plural
 from backends.wire import rfc3339
@@ -460,8 +461,8 @@ async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
     service = next((s for s in listed if isinstance(s, Service) and s.id == service_id), None)
     if service is None or service.update is None or service.update.state not in ("updating", "rollback_started"):
         return False
-    tasks = [t for t in await changer.engine.list(Kind.TASK, {"service": [service_id]}) if isinstance(t, Task)]
-    return not rollback_left_open(service, tasks, changer.cluster.snapshot.nodes)
+    tasks = await fetch_tasks(changer.engine, changer.cluster.snapshot, {"service": [service_id]})
+    return not rollback_left_open(service, [*tasks.values()], changer.cluster.snapshot.nodes)
 
 
 def _batches(commands: Sequence[RecoveryCommand]) -> list[list[int]]:

@@ -11,8 +11,8 @@ from typing import Protocol
 from backends import quoting
 from backends.change.plan import Plan
 from backends.errors import BackendError
+from backends.fresh_tasks import fetch_tasks
 from backends.model import Image, Key, Kind, Service, Task
-from backends.state.secrets import safe_tasks
 from backends.state.wording import listing, short_image
 from tui.actions.changing import LinePreview, name_in_line, preview_line
 from tui.actions.spec import Ui
@@ -165,10 +165,10 @@ class ScalePrompt(_ServicePrompt):
 
     async def _load_tasks(self) -> None:
         try:
-            tasks = await self._ui.cluster.engine.list(Kind.TASK)
+            tasks = await fetch_tasks(self._ui.cluster.engine, self._ui.cluster.snapshot)
         except BackendError:
             return  # free capacity stays unknown
-        self._tasks = MappingProxyType(safe_tasks(tasks, self._ui.cluster.snapshot))
+        self._tasks = MappingProxyType(tasks)
         self._ui.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
