@@ -25,5 +25,5 @@ def exposed(loopback: Collection[ServicePort], before: Spec, after: Spec) -> Ite
     )
     for port in is_local:
         if port in loopback and (port not in was_local or (was_local[port] and not is_local[port])):
-            name = f"{port.published or f'a random port for {port.target}'}/{port.protocol}"
+            name = f"{port.published or f'0:{port.target}'}/{port.protocol}"
             yield PredictedEffect(Action.EXPOSE, "port", name, owner=port.service)

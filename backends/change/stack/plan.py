@@ -99,7 +99,8 @@ def summary(
 
 def _exposure(compiled: Compiled) -> Iterator[str]:
     if ports := [effect for effect in compiled.effects if effect.action is Action.EXPOSE]:
-        names, services = listing([port.name for port in ports]), listing(sorted({port.owner for port in ports}))
+        names = listing([port.name.replace("0:", "a random port for ") for port in ports])
+        services = listing(sorted({port.owner for port in ports}))
         yield f"Opens {names} to the network: Swarm ignores the loopback address that the file sets for {services}."
 
 
