@@ -19,7 +19,7 @@ from backends.errors import ApiError, BackendError
 from backends.transport.private import PrivateDirectory
 
 #: Variables that would make the CLI use TLS or another API version. No flag overrides them.
-_CONNECTION_VARIABLES = ("DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
+CONNECTION_VARIABLES = ("DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
 #: A line that the docker CLI or Compose logs, with its level and message.
 LOG_LINE = re.compile(r'time="[^"]*" level=(\w+) msg="(.*)"')
 
@@ -33,7 +33,7 @@ class CliRequest:
     """The request path without the version prefix, including the query string."""
     body: Json = field(default=None, repr=False)
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """The request's ``X-Registry-Auth`` header, if it has one. Other headers are dropped."""
+    """The ``X-Registry-Auth`` header to send with the request, if any. The CLI's own headers are dropped."""
 
 
 CliHandler = Callable[[CliRequest], Awaitable[Json]]
@@ -74,13 +74,13 @@ async def run_docker(
     folder = PrivateDirectory()
     try:
         path = folder.socket("docker.sock")
-        child_env = {name: value for name, value in env.environ.items() if name not in _CONNECTION_VARIABLES}
+        child_env = {name: value for name, value in env.environ.items() if name not in CONNECTION_VARIABLES}
         pipe = asyncio.subprocess.PIPE
         server = await asyncio.start_unix_server(serve, path)
         try:
             process = await asyncio.create_subprocess_exec(
                 cli,
-                f"--host=unix://{path}",  # not DOCKER_HOST, which credential helpers would inherit
+                f"--host=unix://{path}",  # not DOCKER_HOST, which a Compose file may interpolate
                 *args,
                 stdin=pipe,
                 stdout=asyncio.subprocess.DEVNULL,
@@ -115,9 +115,8 @@ async def _reply(
     path = re.sub(r"^/v\d[\d.]*(?=/)", "", target)
     if path == "/_ping":
         return _http(200, "OK" if method == "GET" else None, api_version)
-    auth = {"X-Registry-Auth": headers["x-registry-auth"]} if "x-registry-auth" in headers else {}
     try:
-        response = await handler(CliRequest(method, path, json.loads(body) if body else None, auth))
+        response = await handler(CliRequest(method, path, json.loads(body) if body else None))
     except ApiError as error:
         return _http(error.status, {"message": error.original})
     except BackendError as error:
