@@ -91,7 +91,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
                 _note_cancelled(batch)
         if not confirmed:
             return _fail(args, USAGE_ERROR, "cancelled; nothing was sent")
-    if (prepared.changes or prepared.compiled.ignored) and not for_stack:
+    if (prepared.changes or prepared.compiled.ignored or prepared.compiled.outdated) and not for_stack:
         for text in plan.all_warnings:
             plain.print_message(text)
 
