@@ -38,8 +38,8 @@ class Deploy:
 
     def __init__(self, lab: Lab, folder: Path) -> None:
         self.lab, self.folder, self.socket = lab, folder, folder / "proxy.sock"
-        self.held, self.release, self._creates = asyncio.Event(), asyncio.Event(), 0
-        self.drop = False
+        self.held, self.release, self._count = asyncio.Event(), asyncio.Event(), 0
+        self.drop, self.counted = False, rb"POST \S*/services/create"
         self._relays = []
         """Keeps the tasks alive: nothing else refers to one whose client was killed."""
         service = {"image": BOX, "environment": {"DB": "hunter2"}, "deploy": {"replicas": 0}}
@@ -56,9 +56,9 @@ class Deploy:
         with contextlib.closing(writer):
             with contextlib.suppress(OSError):
                 while data := await reader.read(65536):
-                    if data.startswith(b"POST ") and b"/services/create" in data:
-                        self._creates += 1
-                        if self._creates == 2:
+                    if re.match(self.counted, data):
+                        self._count += 1
+                        if self._count == 2:
                             data = await _whole_request(data, reader)
                             self.held.set()
                             await self.release.wait()

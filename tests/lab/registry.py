@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import gzip
 import hashlib
@@ -24,10 +25,13 @@ def _digest(content: bytes) -> str:
 
 
 @contextlib.contextmanager
-def registry(node: LabNode, requests: list[str] | None = None) -> Iterator[Callable[[str, str], None]]:
+def registry(
+    node: LabNode, requests: list[str] | None = None, address: str = ADDRESS, logins: list[str] | None = None
+) -> Iterator[Callable[[str, str], None]]:
     """Yields ``push(tag, text)``, which makes a tag of every repository an image with one file of that text.
 
-    The path of each request is appended to ``requests``.
+    The path of each request is appended to ``requests``. With ``logins``, the registry demands a login, accepts any,
+    and appends its ``USER:PASSWORD``.
     """
     contents: dict[str, bytes] = {"": b"{}"}
     architecture = node.api("GET", "/version")["Arch"]
@@ -64,7 +68,15 @@ def registry(node: LabNode, requests: list[str] | None = None) -> Iterator[Calla
             if requests is not None:
                 requests.append(self.path)
             content = contents.get(self.path.partition("?")[0].rpartition("/")[2])
-            self.send_response(404 if content is None else 200)
+            login = base64.b64decode(self.headers.get("Authorization", "").removeprefix("Basic ")).decode()
+            if logins is not None and not login:
+                content = b'{"errors": [{"code": "UNAUTHORIZED", "message": "authentication required"}]}'
+                self.send_response(401)
+                self.send_header("WWW-Authenticate", 'Basic realm="lab"')
+            else:
+                if logins is not None:
+                    logins.append(login)
+                self.send_response(404 if content is None else 200)
             self.send_header("Content-Type", _MANIFEST if "/manifests/" in self.path else "application/octet-stream")
             self.send_header("Docker-Content-Digest", _digest(content or b""))
             self.send_header("Content-Length", str(len(content or b"")))
@@ -77,7 +89,7 @@ def registry(node: LabNode, requests: list[str] | None = None) -> Iterator[Calla
         def log_message(self, format: str, *args: object) -> None:
             """Nothing is logged."""
 
-    host, _, port = ADDRESS.partition(":")
+    host, _, port = address.partition(":")
     with ThreadingHTTPServer((host, int(port)), Handler, bind_and_activate=False) as server:
         server.socket.close()
         server.socket = sockets_in(node.pid)(socket.AF_INET, socket.SOCK_STREAM, 0)

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from backends import quoting
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.deploy.requests import StackRollback
 from backends.change.diagnostic import Severity
 from backends.change.predict.inspector import Inspector
@@ -116,13 +116,17 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
 async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Warns about images that a rollback needs but the nodes cannot get.
 
-    Raises ``BadCommand`` if an existing service would be left without the login that its restored image requires.
+    Raises ``BadCommand`` if running tasks would stop for such an image, or a service would lose the login for it.
     """
     checked, problems = await check_images(compiled, inspector, restores=True)
-    for name, problem in problems:
-        lacks_login = problem.severity is Severity.ERROR and problem.flag == _AUTH
-        if lacks_login and any(target.name == name for target in compiled.targets):
-            raise refuse(f"{name}: {problem.message}", _AUTH, problem.suggestion)
+    if errors := [
+        FlagError(
+            f"{name}: {each.message}", each.flag, suggestion=f"{each.suggestion}; --skip-checks rolls back anyway"
+        )
+        for name, each in problems
+        if each.severity is Severity.ERROR
+    ]:
+        raise BadCommand(*errors)
     # A revision holds no image IDs, so the nodes cannot confirm that they run the revision's build.
     return replace(warned(checked, problems), unverified=compiled.unverified)
 

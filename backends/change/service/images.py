@@ -131,7 +131,7 @@ async def check_images(
             message = f"{use.image} has changed on {listing(stale)}, but the tasks there still run the old image"
             restart = command_line("docker service update --force", use.name)
             problems.append((use.name, warning(message, suggestion=f"to start the new build, run {restart}")))
-        problems += [(use.name, each) for each in (*_pull(use, answers, compiled), *_builds(use, answers))]
+        problems += [(use.name, each) for each in (*_pull(use, answers, compiled, restores), *_builds(use, answers))]
         if use.failure is not None:
             silent += [node.name for node in use.nodes if (node.id, use.path) not in answers]
         unknown += [(node, f"image {short_image(use.image)}") for node in silent]
@@ -220,7 +220,7 @@ def _content(image: Spec) -> str:
     return repr((nested(image, "RootFS", "Layers"), rfc3339.parse(image.get("Created")), config))
 
 
-def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Diagnostic]:
+def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool) -> Iterator[Diagnostic]:
     """Reports an image that some node needs, but probably cannot pull."""
     if all(answers.get((node.id, use.path)) for node in use.nodes):
         return
@@ -272,7 +272,9 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled) -> Iterator[Dia
         LookupFailure.OTHER: False,  # a proxy in front of the engine may have refused only the lookup
     }[cause]
     flag = "with-registry-auth" if cause is LookupFailure.DENIED and not sends_login else ""
-    yield (error if is_nowhere and is_certain and use.spec != use.before else warning)(message, flag, fix)
+    # A rollback goes ahead for the other services, unless it would stop this one or leave it without its login.
+    is_harmful = use.stops_first or (flag and use.before is not None) if restores else use.spec != use.before
+    yield (error if is_nowhere and is_certain and is_harmful else warning)(message, flag, fix)
 
 
 def _unchecked_pull(use: _ImageUse, lacking: Sequence[str], why: str, compiled: Compiled) -> Iterator[Diagnostic]:

@@ -167,7 +167,7 @@ async def test_a_rollback_sends_the_login_of_the_restored_registry(scene):
     assert auth(await scene.plan(f"{ROLLBACK} --with-registry-auth")) == "previous-spec"
     await scene.send("service update --label-add a=b s_web")
     assert "--with-registry-auth" in (await scene.plan(f"{ROLLBACK} 1"))[0].suggestion
-    # AND an outage only warns
+    # AND an outage only warns, because no task runs
     scene.failure = DOWN
     back = await scene.plan(f"{ROLLBACK} 1")
     assert (auth(back), "cannot be reached" in said(back)) == (ANONYMOUS, True)
@@ -189,18 +189,49 @@ async def test_a_login_does_not_follow_a_service_to_another_registry(scene):
 
 
 @needs_compose
-async def test_a_credential_helper_gets_the_environment_but_a_service_does_not(scene, tmp_path):
+async def test_a_credential_helper_gets_the_environment_but_a_service_does_not(scene, tmp_path, monkeypatch):
     helper = tmp_path / "docker-credential-mock"
-    helper.write_text('#!/bin/sh\nprintf \'{"Username":"ci","Secret":"%s"}\' "$VAULT_TOKEN $DOCKER_HOST"\n')
+    variables = {"VAULT_TOKEN": "token", "DOCKER_HOST": f"unix://{tmp_path}/none", "DOCKER_CONFIG": str(tmp_path)}
+    variables |= {"DOCKER_TLS": "1", "DOCKER_TLS_VERIFY": "1", "DOCKER_API_VERSION": "1.41", **scene.env.environ}
+    values = " ".join(f"${name}" for name in variables)
+    helper.write_text(f"""#!/bin/sh\necho run >>$0.log\nprintf '{{"Username":"ci","Secret":"%s"}}' "{values}"\n""")
     helper.chmod(0o755)
     (tmp_path / "config.json").write_text('{"credHelpers": {"a.test": "mock"}}')
-    host = f"unix://{tmp_path}/none"
-    scene.env.environ.update(VAULT_TOKEN="token", DOCKER_CONFIG=str(tmp_path), DOCKER_HOST=host)
-    scene.write(A, VAULT_TOKEN="", TEXT="$$VAULT_TOKEN")
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    scene.env = CommandEnvironment(folder=scene.env.folder)
+    scene.write(A, names="ab", VAULT_TOKEN="", TEXT="$$VAULT_TOKEN")
     prepared = await scene.plan(f"{DEPLOY} --with-registry-auth")
-    assert json.loads(base64.urlsafe_b64decode(auth(prepared)))["password"] == f"token {host}"
+    assert json.loads(base64.urlsafe_b64decode(auth(prepared)))["password"] == " ".join(variables.values())
+    assert helper.with_suffix(".log").read_text() == "run\n"
     container = prepared.compiled.writes[-1].body["TaskTemplate"]["ContainerSpec"]
     assert sorted(container["Env"]) == ["TEXT=$VAULT_TOKEN", "VAULT_TOKEN="]
+    # WHEN the helper fails, THEN the deploy goes on as docker's does, but says so
+    helper.write_text("#!/bin/sh\necho vault is sealed; exit 1\n")
+    prepared = await scene.plan(f"{DEPLOY} --with-registry-auth")
+    assert (auth(prepared), "vault is sealed" in said(prepared)) == (ANONYMOUS, True)
+
+
+@needs_compose
+async def test_a_variable_that_is_hidden_from_the_docker_cli_is_not_lost_silently(scene):
+    scene.env.environ["DOCKER_API_VERSION"] = "1.41"
+    scene.write(A, API="${DOCKER_API_VERSION}")
+    assert "as if DOCKER_API_VERSION were unset" in said(await scene.plan("stack deploy -c compose.yaml"))
+    assert (await scene.plan()).compiled.writes[-1].body["TaskTemplate"]["ContainerSpec"]["Env"] == ["API=1.41"]
+
+
+@needs_compose
+async def test_a_rollback_does_not_stop_tasks_for_an_image_that_cannot_be_pulled(scene):
+    first = await scene.start(A)
+    await scene.start("a.test/app:2")
+    scene.failure = DOWN
+    assert "go down" not in said(await scene.plan(ROLLBACK))
+    del scene.images[first]
+    for cause, scene.failure in CAUSES.items():
+        if scene.failure is not DENIED:  # the stored login may work
+            (error,) = await scene.plan(ROLLBACK)
+            assert (cause in error.message, "--skip-checks" in error.suggestion) == (True, True)
+    assert image_of((await scene.plan(f"{ROLLBACK} --skip-checks")).compiled.writes[-1].body) == first
 
 
 @needs_compose
