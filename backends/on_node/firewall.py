@@ -89,13 +89,19 @@ def _nft_chains() -> "dict[tuple[str, str], set[str]]":
                 chains.setdefault((_FAMILIES.get(body[0], ""), names[1]), set()).add(names[3])
 
 
-def _legacy_bridge_tables() -> "list[str]":
-    """Returns the ebtables-legacy tables whose kernel modules are loaded.
+def _legacy_bridge_tables(command: str) -> "list[str]":
+    """Returns the ebtables-legacy tables whose kernel modules are loaded or built in.
 
     It looks in ``/sys/module``, because the kernel has no list of these tables. Trying each table with ``ebtables``
     would change the node, by loading the table's module.
     """
-    return [table for table in ("filter", "nat", "broute") if os.path.isdir("/sys/module/ebtable_" + table)]
+    # Unlike a loaded module, a built-in one is no sign of rules, so it counts only if its program is installed.
+    built_in = read("/lib/modules/%s/modules.builtin" % os.uname().release) if _which(command) else ""
+    return [
+        table
+        for table in ("filter", "nat", "broute")
+        if os.path.isdir("/sys/module/ebtable_" + table) or "/ebtable_%s.ko" % table in built_in
+    ]
 
 
 def _is_nft(program: str) -> bool:
@@ -108,8 +114,8 @@ def _legacy_ebtables(unread: "list[str]") -> "dict[str, str]":
     Error messages are appended to ``unread``. ``ebtables-legacy-save`` cannot be used: on Debian it runs ``ebtables``,
     and so lists the nftables tables instead.
     """
-    tables = _legacy_bridge_tables()
     command = "ebtables-legacy" if _is_nft("ebtables") or _which("ebtables-legacy") else "ebtables"
+    tables = _legacy_bridge_tables(command)
     listings = _run({table: [command, "-t", table, "-L"] for table in tables})
     saved = ""
     for table, listing in sorted(listings.items()):

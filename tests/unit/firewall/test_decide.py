@@ -261,7 +261,7 @@ def test_legacy_ebtables_are_read_or_reported(is_installed: bool, monkeypatch: p
         "Bridge table: filter\n\nBridge chain: INPUT, entries: 0, policy: ACCEPT\n\n"
         "Bridge chain: FORWARD, entries: 1, policy: ACCEPT\n-p IPv4 -j DROP \n"
     )
-    monkeypatch.setattr(reading, "_legacy_bridge_tables", lambda: ["filter"])
+    monkeypatch.setattr(reading, "_legacy_bridge_tables", lambda _: ["filter"])
     monkeypatch.setattr(reading, "_nft_chains", dict)
     monkeypatch.setattr(reading, "_which", lambda name: name if is_installed and "ebtables-legacy" in name else "")
     monkeypatch.setattr(reading, "_run", lambda commands: dict.fromkeys(commands if is_installed else (), listing))
@@ -271,6 +271,13 @@ def test_legacy_ebtables_are_read_or_reported(is_installed: bool, monkeypatch: p
     assert decision.outcome is (FirewallOutcome.BLOCKS if is_installed else FirewallOutcome.UNKNOWN)
     assert "ebtables" in decision.fix + decision.note
     assert decide(rules, WEB).outcome is FirewallOutcome.ACCEPTS
+
+
+def test_legacy_ebtables_that_are_built_into_the_kernel_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(reading, "read", lambda _: "kernel/net/bridge/netfilter/ebtable_nat.ko\n")
+    monkeypatch.setattr("os.path.isdir", lambda _: False)
+    monkeypatch.setattr(reading, "_which", lambda name: name if name == "installed" else "")
+    assert (reading._legacy_bridge_tables("installed"), reading._legacy_bridge_tables("missing")) == (["nat"], [])
 
 
 def test_a_reply_gets_its_destination_back_between_the_raw_and_the_filter_table() -> None:
