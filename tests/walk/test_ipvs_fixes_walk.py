@@ -42,6 +42,7 @@ IPVS = {
     "no mark rule in the mesh": FixCase(_MESH, "mesh iptables -t mangle -F PREROUTING", "docker-rules-lost", _RESTART),
     "empty table": FixCase(_PAIRED, "balancer ipvsadm -C", "vip-without-tasks", _RESTART),
     "empty table in the mesh": FixCase(_MESH, "mesh ipvsadm -C", "vip-without-tasks", _RESTART),
+    "empty table, by the doctor": FixCase(_MESH, "mesh ipvsadm -C", "vip-without-tasks", _RESTART, by_doctor=True),
     "stale backend": FixCase(
         _PAIRED, "balancer ipvsadm -a -f $(mark pair) -r 10.30.0.250 -m", "stale-endpoint", _RESTART
     ),

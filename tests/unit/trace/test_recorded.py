@@ -11,20 +11,10 @@ import pytest
 from backends.faults.fault import FaultCause
 from tests.evidence import store
 from tests.evidence.replay import Player
-from tests.unit.trace.test_constructed import CONSTRUCTED
 
 _RECORDED = [(family, name) for family in store.FAMILIES for name in store.load(family)]
-#: Lab tests and files. ``test_constructed`` stands in for some of those that need Caddy or IPVS.
-_WITHOUT_RECORDING = {
-    # It needs a kernel with IPVS, ESP and ebtables-legacy.
-    "test_ipvs_fixes_walk",
-    # Its subject is the access to nodes, which a replay does not run.
-    "test_helper_containers_detect_each_firewall_and_find_nothing",
-    # These need caddy-docker-proxy, which the lab cannot install.
-    "test_fault_behind_caddy_is_named_and_its_fix_works",
-    "test_error_that_caddy_logs_is_the_cause",
-    "test_caddy_on_a_worker",
-}
+#: Its subject is the access to nodes, which a replay does not run.
+_WITHOUT_RECORDING = "test_helper_containers_detect_each_firewall_and_find_nothing"
 
 
 @pytest.mark.parametrize(("family", "name"), _RECORDED, ids=str)
@@ -36,12 +26,20 @@ def test_replay_names_the_cause_place_and_fix_of_the_lab(family: str, name: str)
 
 def test_every_lab_test_has_a_recording() -> None:
     unmatched = store.lab_tests().symmetric_difference(_RECORDED)
-    assert {
-        (family, name) for family, name in unmatched if _WITHOUT_RECORDING.isdisjoint((family, name.split("[")[0]))
-    } == set()
+    assert {name for _, name in unmatched if not name.startswith(_WITHOUT_RECORDING)} == set()
 
 
 def test_every_cause_is_replayed() -> None:
     outcomes = (one.outcome for family, name in _RECORDED for one in store.diagnoses(family, name))
     recorded = {fault["cause"] for one in outcomes for fault in one.get("faults", ())}
-    assert recorded | {one.cause for one in CONSTRUCTED.values()} == set(FaultCause)
+    assert recorded == set(FaultCause)
+
+
+@pytest.mark.parametrize("is_listed", [True, False])
+def test_an_unpublished_port_on_a_node_whose_containers_are_unknown(is_listed: bool, monkeypatch) -> None:
+    diagnosis = store.diagnoses("test_fixes_walk", "test_fix_works[missing nat rule]")[0]
+    for _, fields in diagnosis.snapshots:
+        fields.update({"containers": []} if is_listed else {"containers": [], "listed_on": []})
+    monkeypatch.setattr("tests.evidence.diagnoses.trace_outcome", lambda report: report.fault)
+    fault = Player(diagnosis).outcome()
+    assert (fault.cause.value, "were not checked" in fault.message) == ("port-not-published", not is_listed)
