@@ -141,7 +141,8 @@ def credentials(auth: str) -> dict[str, str]:
 
     Raises ``ValueError`` unless the value is ``user:password`` in base64.
     """
-    user, colon, password = base64.b64decode(auth, validate=True).decode("utf-8", "replace").partition(":")
+    unwrapped = auth.replace("\r", "").replace("\n", "")  # Go ignores the line breaks of base64(1)
+    user, colon, password = base64.b64decode(unwrapped, validate=True).decode("utf-8", "replace").partition(":")
     if not user or not colon:
         raise ValueError("it is not user:password")
     return {"username": user, "password": password.strip("\0")}

@@ -12,6 +12,7 @@ import random
 import re
 import shlex
 import time
+from unittest.mock import AsyncMock
 from urllib.parse import quote
 
 import pytest
@@ -25,6 +26,7 @@ from backends.change.service.changes import changed_values, changes
 from backends.change.stack.export import export_stack
 from backends.change.stack.fingerprints import add_fingerprints, keep_fingerprints
 from backends.change.stack.revisions import differences
+from backends.fresh_tasks import fetch_tasks
 from backends.model import Container, Event, Kind, Service, Snapshot, Task
 from backends.recording.export import export_period
 from backends.recording.redacting import Redactor, redacted_lines
@@ -33,7 +35,7 @@ from backends.redaction import SecretValues, redacted, secrets_of
 from backends.redaction.values import FINGERPRINTS_LABEL, fingerprint
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
-from backends.state.secrets import redacted_in, safe_tasks, service_secrets
+from backends.state.secrets import redacted_in, service_secrets
 from backends.timeline.spec_changes import describe_changes, read_task_changes
 from backends.wire import decode
 from backends.wire.detail import container_detail
@@ -301,14 +303,15 @@ def test_a_task_error_hides_the_secrets_of_any_field(form):
 
 @pytest.mark.parametrize("secret", [f"{MARK}bare", f'{MARK}my"s ql&x', f"{MARK}pä$s\\w"])
 @pytest.mark.parametrize("quoted", range(3))
-def test_a_task_error_hides_a_quoted_or_fingerprinted_secret(secret, quoted):
+async def test_a_task_error_hides_a_quoted_or_fingerprinted_secret(secret, quoted):
     error, shown = f"setup {secret}", "setup ***"
     for _ in range(quoted):
         error, shown = (f"exec: {json.dumps(text, ensure_ascii=False)}" for text in (error, shown))
     assert error_of(error, Env=[f"PASSWORD={secret}"]) == shown
     service = Kind.SERVICE, [Service(id="s1", labels={FINGERPRINTS_LABEL: fingerprint(secret)})]
     task = Kind.TASK, [Task(id="t1", service_id="s1", state="failed", error=error)]
-    assert safe_tasks(task[1], Snapshot(services={"s1": service[1][0]}))["t1"].error == shown
+    engine = AsyncMock(**{"list.return_value": task[1]})
+    assert (await fetch_tasks(engine, Snapshot(services={"s1": service[1][0]})))["t1"].error == shown
     for order in ([service, (Kind.TASK, []), task], [task, service], [service, task, (Kind.SERVICE, []), task]):
         result = fold(Snapshot(), [Listing(*each, at, authority=True) for at, each in enumerate(order, 1)])
         assert result.snapshot.tasks["t1"].error == shown

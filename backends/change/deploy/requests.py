@@ -88,7 +88,14 @@ class ComposeDeploy(StackDeploy):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StackRollback(SingleTargetRequest):
     syntax = "dnet-tui rollback STACK [REVISION]"
-    flags = FlagTable((_AUTH, Flag("skip-checks", types.BOOL, "Do not check images", Section.SENDING), _WAIT, _DETACH))
+    flags = FlagTable(
+        (
+            _AUTH,
+            Flag("skip-checks", types.BOOL, "Do not check images and their logins", Section.SENDING),
+            _WAIT,
+            _DETACH,
+        )
+    )
     argument_fields: ClassVar[tuple[str, ...]] = ("name", "revision")
     revision: str = ""
     """Number of the stack revision to restore; empty to let ``StackState.default_target`` choose one."""

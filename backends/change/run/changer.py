@@ -23,6 +23,7 @@ from backends.change.cli.flag_error import did_you_mean as suggested
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.secrets import has_no_redactions
 from backends.change.deploy.requests import StackRollback
+from backends.change.diagnostic import format_diagnostic
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
 from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of
@@ -535,7 +536,7 @@ class Changer:
         try:
             back = await replace(self, tracker=None).prepare(replace(request, stopped=stopped), expected=())
             if not isinstance(back, Prepared):
-                problem = back[0].message
+                problem = format_diagnostic(back[0])
             elif back.compiled.stack and back.compiled.stack.newest not in (failed.outcome.revision, stack.newest):
                 problem = "someone else has deployed since"
             elif names := await changed_by_others(self.engine, prepared, failed.outcome):

@@ -16,7 +16,7 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.service.check import checked_service
 from backends.change.service.logins import has_login, registry_in
-from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
+from backends.change.service.registry import LOOKUP_TIMEOUT, LookupFailure, failure_fix, failure_reason, look_up
 from backends.change.service.requests import is_rollback
 from backends.change.spec import Spec, as_object, image_of, nested, replicas
 from backends.change.steps import Compiled, Recorder, inspect_path
@@ -29,7 +29,7 @@ from backends.state.wording import listing, short_image
 from backends.wire import rfc3339
 
 _CONTAINERS = "/containers/json"
-#: In seconds. A rollback is urgent, so it does not wait long for a registry.
+#: In seconds. A rollback is urgent, so it waits longer for a registry only if a timeout would refuse it.
 _ROLLBACK_TIMEOUT = 5.0
 #: The responses of the nodes by (node ID, API path): ``None`` for a missing image, and no entry if there was no answer.
 _Answers = Mapping[tuple[str, str], Any]
@@ -108,7 +108,7 @@ async def check_images(
 
     Returns ``compiled`` with the results, and each problem with its service's name. An error means that no task can
     start. Set ``restores`` for a rollback, which has made no lookups. ``dnet-tui rollback`` then looks up the images
-    that a node must pull.
+    that a node must pull, and has errors only where it would stop tasks or lose a login.
     """
     snapshot, uses = inspector.snapshot, await _uses(compiled, inspector, restores)
     paths: dict[str, set[str]] = {}
@@ -183,7 +183,9 @@ async def _looked_up(uses: Sequence[_ImageUse], answers: _Answers, inspector: In
         if not use.keeps_tasks
         and (use.lacking(answers) or ("@" in use.image and any((n.id, use.path) not in answers for n in use.nodes)))
     }
-    await asyncio.gather(*(look_up(recorder, image, headers, _ROLLBACK_TIMEOUT) for image, headers in pulled.items()))
+    may_refuse = any(use.stops_first and len(use.lacking(answers)) == len(use.nodes) for use in uses)
+    timeout = LOOKUP_TIMEOUT if may_refuse else _ROLLBACK_TIMEOUT
+    await asyncio.gather(*(look_up(recorder, image, headers, timeout) for image, headers in pulled.items()))
     return [replace(use, failure=recorder.unresolved.get(use.image)) for use in uses]
 
 
@@ -273,7 +275,7 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool)
     }[cause]
     flag = "with-registry-auth" if cause is LookupFailure.DENIED and not sends_login else ""
     # A rollback goes ahead for the other services, unless it would stop this one or leave it without its login.
-    is_harmful = use.stops_first or (flag and use.before is not None) if restores else use.spec != use.before
+    is_harmful = (use.stops_first or (flag and use.before is not None)) if restores else use.spec != use.before
     yield (error if is_nowhere and is_certain and is_harmful else warning)(message, flag, fix)
 
 

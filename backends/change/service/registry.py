@@ -14,7 +14,7 @@ from backends.quoting import command_line
 from backends.redaction import redacted_text
 
 #: In seconds. A registry can be slow, but an unresponsive one must not block a change forever.
-_TIMEOUT = 30.0
+LOOKUP_TIMEOUT = 30.0
 
 
 class LookupFailure(Enum):
@@ -64,7 +64,7 @@ def failure_fix(image: str, error: BackendError, *, sends_login: bool) -> str:
 
 
 async def look_up(
-    recorder: Recorder, image: str, headers: Mapping[str, str] | None, timeout: float = _TIMEOUT
+    recorder: Recorder, image: str, headers: Mapping[str, str] | None, timeout: float = LOOKUP_TIMEOUT
 ) -> Spec | None:
     """Returns an image's digest and platforms as its registry reports them. Docker Hub counts this as a pull.
 

@@ -19,10 +19,9 @@ from urllib.parse import parse_qsl, unquote
 from backends import folders
 from backends.api import Json
 from backends.change.cli import value_types as types
-from backends.change.cli.credentials import ANONYMOUS
-from backends.change.cli.environment import CommandEnvironment, Credentials
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
-from backends.change.cli.image_reference import registry_of, with_tag
+from backends.change.cli.image_reference import with_tag
 from backends.change.existing import network_differences
 from backends.change.request import render
 from backends.change.service.check import taken_ports
@@ -78,10 +77,8 @@ class CliResponder:
     The docker CLI sends its requests here. GET requests are forwarded to the real engine. All others are only recorded.
     """
 
-    def __init__(self, recorder: Recorder, images: Collection[str], credentials: Credentials | None) -> None:
-        self._recorder, self._images, self._credentials = recorder, sorted(map(with_tag, images)), credentials
-        self._logins: dict[str, str] = {}
-        self._reading_login = asyncio.Lock()
+    def __init__(self, recorder: Recorder, images: Collection[str] = ()) -> None:
+        self._recorder, self._images = recorder, sorted(map(with_tag, images))
         self.writes: list[CliRequest] = []
         self._created: dict[str, list[Json]] = {"secrets": [], "configs": []}
         self.services: dict[str, Spec] = {}
@@ -95,33 +92,17 @@ class CliResponder:
         self._digests: dict[str, asyncio.Task[Spec | None]] = {}
         self._registry_slots = asyncio.Semaphore(_CONCURRENCY)
 
-    async def _login(self, image: str) -> dict[str, str]:
-        """Returns the header of ``--with-registry-auth`` for an image, if that flag is set.
-
-        The CLI is not asked for it, because its credential helpers would lack the ``CONNECTION_VARIABLES``.
-        """
-        if self._credentials is None:
-            return {}
-        async with self._reading_login:  # a helper may prompt the user
-            if (registry := registry_of(image)) not in self._logins:
-                try:
-                    self._logins[registry] = await asyncio.to_thread(self._credentials, image)
-                except BadCommand as error:  # docker goes on too
-                    self._logins[registry] = ANONYMOUS
-                    self._recorder.warnings.append(f"No login for {registry} is sent: {error.errors[0].message}")
-        return {"X-Registry-Auth": self._logins[registry]}
-
-    async def _digest(self, image: str) -> Json:
+    async def _digest(self, image: str, headers: Mapping[str, str]) -> Json:
         """Looks up an image in its registry once, although the docker CLI asks for each service that uses the image.
 
-        The CLI's first lookup also starts those of ``self._images``.
+        The CLI's first lookup without a login also starts those of ``self._images``.
         """
 
         async def in_turn(name: str) -> Spec | None:
             async with self._registry_slots:
-                return await look_up(self._recorder, name, await self._login(name))
+                return await look_up(self._recorder, name, headers)
 
-        for name in (image, *self._images):
+        for name in (image, *(() if headers else self._images)):
             if name not in self._digests:
                 self._digests[name] = asyncio.create_task(in_turn(name))
         if (response := await self._digests[image]) is None:
@@ -153,10 +134,10 @@ class CliResponder:
         path, _, _ = call.path.partition("?")
         collection, _, rest = path.removeprefix("/").partition("/")
         if call.method == "GET" and collection == "distribution":
-            return await self._digest(unquote(rest.removesuffix("/json")))
+            return await self._digest(unquote(rest.removesuffix("/json")), call.headers)
         if call.method == "GET":
             if call.path not in self._responses:  # the CLI lists the secrets and configs again for each service
-                self._responses[call.path] = await self._recorder.fetch(call.path)
+                self._responses[call.path] = await self._recorder.fetch(call.path, call.headers)
             response = self._responses[call.path]
             if path == "/services":
                 self.services |= {item["ID"]: item for item in response or ()}
@@ -181,8 +162,7 @@ class CliResponder:
         if path == "/networks/create" and (existing := self._networks.get(nested(call.body, "Name"))):
             self.kept_networks[existing["Name"]] = existing, as_object(call.body)
             return {"Id": existing["Id"]}
-        image = image_of(call.body)
-        self.writes.append(replace(call, headers=await self._login(image)) if image else call)
+        self.writes.append(call)
         if rest != "create":
             return {"Warnings": None} if collection == "services" and call.method == "POST" else None
         id = placeholder_id(call)
@@ -254,11 +234,10 @@ async def intercept(
     if not cli:
         raise refuse(_NO_CLI[0], "", _NO_CLI[1])
     args = ["stack", "deploy", *(f"--compose-file={types.STRINGS.show([path])}" for path in paths)]
-    args += ["--prune"] if options.flag("prune") else []
+    args += [f"--{name}" for name in ("prune", "with-registry-auth") if options.flag(name)]
     args += [f"--resolve-image={options.text('resolve-image')}"] if "resolve-image" in options else []
-    prefetches = options.text("resolve-image", "always") == "always"
-    credentials = env.credentials if options.flag("with-registry-auth") else None
-    responder = CliResponder(recorder, images if prefetches else (), credentials)
+    prefetches = options.text("resolve-image", "always") == "always" and not options.flag("with-registry-auth")
+    responder = CliResponder(recorder, images if prefetches else ())
     try:
         result = await run_docker(cli, [*args, "--", request.name], responder, env, recorder.api_version, stdin)
     except OSError as error:

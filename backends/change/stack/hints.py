@@ -20,7 +20,6 @@ from backends.change.stack.compose_file import (
 )
 from backends.change.stack.compose_only import compose_only_error, misread_features, unbuilt_image
 from backends.change.stack.env_file import read_env_file
-from backends.change.stack.intercept import CONNECTION_VARIABLES
 from backends.change.stack.interpolation import nested_substitutions
 from backends.change.stack.invisible import invisible_cause, invisible_warnings
 from backends.change.stack.requests import StackDeploy
@@ -66,9 +65,6 @@ class DeployHints:
             yield f"{_not_read(path, names)}. To use it, {self._offer()}."
         for file in self.files:
             yield from variable_warnings(file, self.env.environ)
-            used = {use.name for use in nested_substitutions(file.text)}
-            if hidden := [name for name in CONNECTION_VARIABLES if name in used and self.env.environ.get(name)]:
-                yield f"The file is read as if {listing(hidden)} were unset. To use your value, {self._offer()}."
             yield from invisible_warnings(file)
             yield from (
                 f"{text} To have it interpreted as docker compose does, {self._offer()}."

@@ -7,19 +7,23 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hashlib
 import json
 import re
 import shutil
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
+from backends import docker_config, folders
 from backends.api import Json
-from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.errors import ApiError, BackendError
 from backends.transport.private import PrivateDirectory
 
-#: Variables that would make the CLI use TLS or another API version. No flag overrides them.
-CONNECTION_VARIABLES = ("DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
+#: With an older ``DOCKER_API_VERSION``, the CLI looks up no digests, or refuses stacks. Such a value is ignored.
+_OLDEST_API = "1.30"
+_CONTEXT = "dnet-tui"
 #: A line that the docker CLI or Compose logs, with its level and message.
 LOG_LINE = re.compile(r'time="[^"]*" level=(\w+) msg="(.*)"')
 
@@ -33,7 +37,7 @@ class CliRequest:
     """The request path without the version prefix, including the query string."""
     body: Json = field(default=None, repr=False)
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """The ``X-Registry-Auth`` header to send with the request, if any. The CLI's own headers are dropped."""
+    """The request's ``X-Registry-Auth`` header, if it has one. Other headers are dropped."""
 
 
 CliHandler = Callable[[CliRequest], Awaitable[Json]]
@@ -74,13 +78,15 @@ async def run_docker(
     folder = PrivateDirectory()
     try:
         path = folder.socket("docker.sock")
-        child_env = {name: value for name, value in env.environ.items() if name not in CONNECTION_VARIABLES}
+        child_env = dict(env.environ)
+        if requires_newer_api(_OLDEST_API, child_env.get("DOCKER_API_VERSION", "")):
+            del child_env["DOCKER_API_VERSION"]
         pipe = asyncio.subprocess.PIPE
         server = await asyncio.start_unix_server(serve, path)
         try:
             process = await asyncio.create_subprocess_exec(
                 cli,
-                f"--host=unix://{path}",  # not DOCKER_HOST, which a Compose file may interpolate
+                *_connection_flags(Path(path), env),
                 *args,
                 stdin=pipe,
                 stdout=asyncio.subprocess.DEVNULL,
@@ -103,6 +109,22 @@ async def run_docker(
     return CliResult(process.returncode or 0, stderr.decode(errors="replace").replace(path, "the engine"))
 
 
+def _connection_flags(socket: Path, env: CommandEnvironment) -> list[str]:
+    """Returns the flags that connect the CLI to ``socket``. Variables would leak into helpers and Compose files.
+
+    Only a context overrides the TLS variables. It is written beside the socket, with a link to the user's logins.
+    """
+    if not (env.environ.get("DOCKER_TLS") or env.environ.get("DOCKER_TLS_VERIFY")):
+        return [f"--host=unix://{socket}"]
+    config = docker_config.folder(env.environ, Path(env.environ.get("HOME") or folders.home())) / "config.json"
+    socket.with_name(config.name).symlink_to(env.absolute(str(config)))
+    context = socket.parent / "contexts" / "meta" / hashlib.sha256(_CONTEXT.encode()).hexdigest()
+    context.mkdir(parents=True)
+    meta = {"Name": _CONTEXT, "Metadata": {}, "Endpoints": {"docker": {"Host": f"unix://{socket}"}}}
+    (context / "meta.json").write_text(json.dumps(meta))
+    return [f"--config={socket.parent}", f"--context={_CONTEXT}"]
+
+
 async def _reply(
     reader: asyncio.StreamReader, handler: CliHandler, api_version: str, failed: list[BackendError]
 ) -> bytes:
@@ -115,8 +137,9 @@ async def _reply(
     path = re.sub(r"^/v\d[\d.]*(?=/)", "", target)
     if path == "/_ping":
         return _http(200, "OK" if method == "GET" else None, api_version)
+    auth = {"X-Registry-Auth": headers["x-registry-auth"]} if "x-registry-auth" in headers else {}
     try:
-        response = await handler(CliRequest(method, path, json.loads(body) if body else None))
+        response = await handler(CliRequest(method, path, json.loads(body) if body else None, auth))
     except ApiError as error:
         return _http(error.status, {"message": error.original})
     except BackendError as error:

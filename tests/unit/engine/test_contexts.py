@@ -91,6 +91,7 @@ AS_DOCKER = [
     (b'{"auths":{"a":5},"currentContext":"prod"}', "prod", True),
     (b'{"auths":{"a":{"auth":"###"}},"currentContext":"prod"}', "prod", True),
     (b'{"auths":{"a":{"auth":"eA=="}},"currentContext":"prod"}', "prod", True),
+    (b'{"auths":{"a":{"auth":"YTpi\\nYw==\\n"}},"currentContext":"prod"}', "prod", False),
     (b'{"HttpHeaders":{"a":5,"b":"c"},"currentContext":"prod"}', "prod", True),
     (b'{"currentContext":5}', "", True),
     (b'\xef\xbb\xbf{"currentContext":"prod"}', "", True),

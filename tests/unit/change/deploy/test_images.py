@@ -189,35 +189,31 @@ async def test_a_login_does_not_follow_a_service_to_another_registry(scene):
 
 
 @needs_compose
-async def test_a_credential_helper_gets_the_environment_but_a_service_does_not(scene, tmp_path, monkeypatch):
+@pytest.mark.parametrize("tls", [{}, {"DOCKER_TLS": "1"}, {"DOCKER_TLS_VERIFY": "1"}])
+async def test_a_credential_helper_gets_the_environment_but_a_service_does_not(scene, tmp_path, tls):
     helper = tmp_path / "docker-credential-mock"
     variables = {"VAULT_TOKEN": "token", "DOCKER_HOST": f"unix://{tmp_path}/none", "DOCKER_CONFIG": str(tmp_path)}
-    variables |= {"DOCKER_TLS": "1", "DOCKER_TLS_VERIFY": "1", "DOCKER_API_VERSION": "1.41", **scene.env.environ}
+    variables |= {**tls, "DOCKER_API_VERSION": "1.44", **scene.env.environ}
     values = " ".join(f"${name}" for name in variables)
-    helper.write_text(f"""#!/bin/sh\necho run >>$0.log\nprintf '{{"Username":"ci","Secret":"%s"}}' "{values}"\n""")
+    helper.write_text(f"""#!/bin/sh\nprintf '{{"Username":"ci","Secret":"%s"}}' "{values}"\n""")
     helper.chmod(0o755)
     (tmp_path / "config.json").write_text('{"credHelpers": {"a.test": "mock"}}')
-    for name, value in variables.items():
-        monkeypatch.setenv(name, value)
-    scene.env = CommandEnvironment(folder=scene.env.folder)
-    scene.write(A, names="ab", VAULT_TOKEN="", TEXT="$$VAULT_TOKEN")
+    scene.env.environ.update(variables)
+    scene.write(A, VAULT_TOKEN="", TEXT="$$VAULT_TOKEN")
     prepared = await scene.plan(f"{DEPLOY} --with-registry-auth")
     assert json.loads(base64.urlsafe_b64decode(auth(prepared)))["password"] == " ".join(variables.values())
-    assert helper.with_suffix(".log").read_text() == "run\n"
     container = prepared.compiled.writes[-1].body["TaskTemplate"]["ContainerSpec"]
     assert sorted(container["Env"]) == ["TEXT=$VAULT_TOKEN", "VAULT_TOKEN="]
-    # WHEN the helper fails, THEN the deploy goes on as docker's does, but says so
-    helper.write_text("#!/bin/sh\necho vault is sealed; exit 1\n")
-    prepared = await scene.plan(f"{DEPLOY} --with-registry-auth")
-    assert (auth(prepared), "vault is sealed" in said(prepared)) == (ANONYMOUS, True)
 
 
 @needs_compose
-async def test_a_variable_that_is_hidden_from_the_docker_cli_is_not_lost_silently(scene):
-    scene.env.environ["DOCKER_API_VERSION"] = "1.41"
-    scene.write(A, API="${DOCKER_API_VERSION}")
-    assert "as if DOCKER_API_VERSION were unset" in said(await scene.plan("stack deploy -c compose.yaml"))
-    assert (await scene.plan()).compiled.writes[-1].body["TaskTemplate"]["ContainerSpec"]["Env"] == ["API=1.41"]
+async def test_a_file_can_use_dockers_connection_variables(scene):
+    scene.env.environ.update(DOCKER_API_VERSION="1.44", DOCKER_TLS_VERIFY="1")
+    scene.write(A, V="${DOCKER_API_VERSION} ${DOCKER_TLS_VERIFY}")
+    for line in (DEPLOY, "stack deploy -c compose.yaml"):
+        assert (await scene.plan(line)).compiled.writes[-1].body["TaskTemplate"]["ContainerSpec"]["Env"] == ["V=1.44 1"]
+    scene.env.environ["DOCKER_API_VERSION"] = "1.24"
+    assert "@" in image_of((await scene.plan()).compiled.writes[-1].body)
 
 
 @needs_compose
