@@ -26,7 +26,9 @@ class Move:
         self.client, self.node, self.registries = client, client.lab.manager, registries
         self.seen = {OLD: [], NEW: []}
         for address, logins in self.seen.items():
-            registries.enter_context(registry(self.node, address=address, logins=logins))("1", address)
+            push = registries.enter_context(registry(self.node, address=address, logins=logins))
+            for name in SERVICES:
+                push(name, address + name)
 
     def line(self, address, program="sleep 999", failure_action="pause"):
         """Writes the Compose file, and returns the command that deploys it."""
@@ -39,10 +41,11 @@ class Move:
             "rollback_config": {"monitor": "1s"},
             "restart_policy": {"delay": "1s"},
         }
-        service = {"image": f"{address}/app:1", "entrypoint": f"/busybox {program}", "stop_signal": "KILL"}
+        service = {"entrypoint": f"/busybox {program}", "stop_signal": "KILL"}
         service |= {"volumes": [f"{which('busybox')}:/busybox:ro"], "deploy": settings}
+        services = {name: service | {"image": f"{address}/app:half_{name}"} for name in "ab"}
         file = self.client.folder / "s.yml"
-        file.write_text(json.dumps({"services": dict.fromkeys("ab", service)}))
+        file.write_text(json.dumps({"services": services}))
         return f"deploy --yes --with-registry-auth -c {file} half"
 
     async def run(self, line, code=0):
@@ -57,9 +60,10 @@ class Move:
         return [one["Id"] for one in self.node.api("GET", "/containers/json") if one["Image"].startswith(address)]
 
     def prune(self, address):
-        """Removes the image of a registry, and the containers that use it."""
+        """Removes the images of a registry that no running container uses."""
+        used = {one["ImageID"] for one in self.node.api("GET", "/containers/json")}
         for one in self.node.api("GET", "/images/json"):
-            if any(name.startswith(address) for name in one["RepoDigests"] or ()):
+            if one["Id"] not in used and any(name.startswith(address) for name in one["RepoDigests"] or ()):
                 for id in self.node.docker("ps", "-aqf", f"ancestor={one['Id']}").split():
                     self.node.docker("rm", id)
                 self.node.docker("rmi", "-f", one["Id"])
@@ -71,7 +75,7 @@ class Move:
             assert image_of(self.service(name)["Spec"]).startswith(address)
             count = len(self.seen[address])
             # A node always pulls a tag, even one that it has.
-            self.node.docker("service", "update", "-q", "--no-resolve-image", f"--image={address}/app:1", name)
+            self.node.docker("service", "update", "-q", "--no-resolve-image", f"--image={address}/app:{name}", name)
             assert self.seen[address][count:], f"{name} has lost its login"
         assert {key: set(seen) for key, seen in self.seen.items()} == {key: {one} for key, one in LOGINS.items()}
 
@@ -101,6 +105,19 @@ def remove_placement(move):
         wait_for(lambda name=name: move.service(name).get("UpdateStatus", {}).get("State") == "completed", name, 60)
 
 
+async def interrupt(move):
+    """Kills a deploy after it has moved one service."""
+    client = move.client
+    client.counted = rb"POST \S*/services/\w+/update\?\S*version=[1-9]"
+    process = await client.start(*move.line(NEW).split(), output=asyncio.subprocess.DEVNULL, cwd=client.folder)
+    await asyncio.wait_for(client.held.wait(), 60)
+    process.kill()
+    await process.wait()
+    client.drop = True
+    client.release.set()
+    wait_for(lambda: len(move.containers(NEW)) == 1, "the moved task", 60, 0.3)
+
+
 @pytest.mark.parametrize("has_placement", [True, pytest.param(False, marks=slow)])
 async def test_rollback_on_failure(move, has_placement):
     if not has_placement:
@@ -121,16 +138,7 @@ async def test_swarms_own_rollback(move):
 async def test_recover(move, action, address, has_placement):
     if not has_placement:
         remove_placement(move)
-    # GIVEN a deploy that is killed after it has moved one service
-    client = move.client
-    client.counted = rb"POST \S*/services/\w+/update\?\S*version=[1-9]"
-    process = await client.start(*move.line(NEW).split(), output=asyncio.subprocess.DEVNULL, cwd=client.folder)
-    await asyncio.wait_for(client.held.wait(), 60)
-    process.kill()
-    await process.wait()
-    client.drop = True
-    client.release.set()
-    wait_for(lambda: len(move.containers(NEW)) == 1, "the moved task", 60, 0.3)
+    await interrupt(move)
 
     await move.run(f"recover {action} --yes")
 
@@ -148,3 +156,15 @@ async def test_a_rollback_to_a_pruned_image_is_refused_during_an_outage(move):
 
     assert f"{OLD} cannot be reached" in output
     assert (move.containers(NEW), len(running)) == (running, 2)
+
+
+async def test_an_undo_to_a_pruned_image_is_refused_during_an_outage(move):
+    await interrupt(move)
+    move.prune(OLD)
+    move.registries.close()
+    running = move.containers(NEW)
+
+    code, output = await move.client.run("recover", "undo", "--yes")
+
+    assert (code != 0, f"{OLD} cannot be reached" in output) == (True, True), output
+    assert (move.containers(NEW), len(running)) == (running, 1)

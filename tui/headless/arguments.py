@@ -244,7 +244,8 @@ _USAGE = {
 }
 _CODES = "Exit code: 0 success, 1 no response, 2 usage, 3 some nodes were unreachable (see stderr).\n"
 _STACK_CODES = (
-    "Exit code: 0 converged, 1 refused or failing, 2 invalid input or not confirmed, 3 sent with unknown outcome.\n"
+    "Exit code: 0 converged, 1 refused or failing, 2 invalid input, failed check or not confirmed,\n"
+    "3 sent with unknown outcome.\n"
 )
 _NOTES = {
     "deploy": (

@@ -94,26 +94,26 @@ def _from_helper(name: str, server: str) -> Mapping[str, str]:
             [program, "get"], input=server.encode(), capture_output=True, timeout=_HELPER_TIMEOUT, check=False
         )
     except FileNotFoundError:
-        raise _helper_error(program, server, "is not installed") from None
+        raise helper_error(program, server, "is not installed") from None
     except (OSError, subprocess.TimeoutExpired) as error:
         reason = getattr(error, "strerror", "") or f"did not respond within {_HELPER_TIMEOUT:g} s"
-        raise _helper_error(program, server, f"cannot be used: {reason}") from error
+        raise helper_error(program, server, f"cannot be used: {reason}") from error
     output = (done.stdout.strip() or done.stderr.strip()).decode("utf-8", "replace")
     if done.returncode:
         if _NOT_FOUND in output.lower():
             return {}
-        raise _helper_error(program, server, f"failed: {output or f'exit code {done.returncode}'}")
+        raise helper_error(program, server, f"failed: {output or f'exit code {done.returncode}'}")
     try:
         response = docker_config.fields(docker_config.parse_first_json(done.stdout))
     except ValueError as error:
-        raise _helper_error(program, server, "returned something other than credentials") from error
+        raise helper_error(program, server, "returned something other than credentials") from error
     user, secret = str(response.get("username", "")), str(response.get("secret", ""))
     if not secret:
         return {}
     return {"identitytoken": secret} if user == "<token>" else {"username": user, "password": secret}
 
 
-def _helper_error(program: str, server: str, problem: str) -> BadCommand:
+def helper_error(program: str, server: str, problem: str) -> BadCommand:
     return refuse(
         f"{program}, which stores the credentials for {server}, {problem}.",
         _FLAG,

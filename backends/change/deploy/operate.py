@@ -11,6 +11,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.deploy.requests import StackImageUpdate, StackRestart, StackStart, StackStop
 from backends.change.service.compile import auth_headers, platforms_of
+from backends.change.service.logins import has_login
 from backends.change.service.registry import failure_reason, look_up
 from backends.change.spec import Spec, as_object, ensure_dict, image_of, nested, replicas
 from backends.change.stack.history import plan_revision, without_revision
@@ -113,11 +114,12 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
     pinned = [name for name in tags if _is_pinned(state.services[name]["Spec"])]
     recorder.warnings += [f"Pinned to a digest, and not updated: {listing(pinned)}."] if pinned else []
     tags = {name: tag for name, tag in tags.items() if name not in pinned}
-    gate = asyncio.Semaphore(_CONCURRENCY)
+    gate, logins = asyncio.Semaphore(_CONCURRENCY), dict[str, dict[str, str]]()
 
     async def manifest_of(tag: str) -> tuple[str, Spec | None]:
         async with gate:
-            return tag, await look_up(recorder, tag, {"X-Registry-Auth": await asyncio.to_thread(env.credentials, tag)})
+            logins[tag] = {"X-Registry-Auth": await asyncio.to_thread(env.credentials, tag)}
+            return tag, await look_up(recorder, tag, logins[tag])
 
     manifests = dict(await asyncio.gather(*map(manifest_of, sorted({*tags.values()}))))
     failures = sorted(recorder.unresolved)
@@ -126,6 +128,7 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
         if names or len(failures) == len(manifests):
             raise BackendError(f"The registry could not be queried for {listing(failures)}: {reason}.")
         recorder.warnings.append(f"{tag} is not updated, because its registry could not be queried: {reason}.")
+    private: list[str] = []
     for name, tag in tags.items():
         service, manifest = state.services[name], as_object(manifests[tag])
         digest = nested(manifest, "Descriptor", "digest")
@@ -134,6 +137,12 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
             after["TaskTemplate"]["ContainerSpec"]["Image"] = f"{tag}@{digest}"
             ensure_dict(after["TaskTemplate"], "Placement")["Platforms"] = platforms_of(manifest)
             recorder.update("service", service, after, name, None, await auth_headers(tag, request.options, env))
+            private += [name] if has_login(logins[tag]) else []
+    if private and not request.options.flag("with-registry-auth"):
+        recorder.warnings.append(
+            f"The nodes pull for {listing(private)} with the stored login, which cannot be checked. If it has expired, "
+            "tasks stay down; to replace it with yours, add --with-registry-auth."
+        )
     if any(not step.reads for step in recorder.steps):
         _order(recorder, state.data.depends_on, (HEALTHY, COMPLETED))
         plan_revision(recorder, state, "image update", state.data.depends_on, state.data.declared)

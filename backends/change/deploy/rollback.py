@@ -9,10 +9,11 @@ from dataclasses import replace
 
 from backends import quoting
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, FlagError, refuse
+from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.deploy.requests import StackRollback
 from backends.change.diagnostic import Severity
 from backends.change.predict.inspector import Inspector
+from backends.change.request import render
 from backends.change.service.images import check_images, warned
 from backends.change.service.logins import has_login, registry_in
 from backends.change.spec import Spec, assign, ensure_dict, image_of, nested
@@ -118,15 +119,13 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
 
     Raises ``BadCommand`` if running tasks would stop for such an image, or a service would lose the login for it.
     """
-    checked, problems = await check_images(compiled, inspector, restores=True)
-    if errors := [
-        FlagError(
-            f"{name}: {each.message}", each.flag, suggestion=f"{each.suggestion}; --skip-checks rolls back anyway"
-        )
-        for name, each in problems
-        if each.severity is Severity.ERROR
-    ]:
-        raise BadCommand(*errors)
+    checked, problems = await check_images(compiled, inspector, restores=True, looks_up=True)
+    if errors := [(name, each) for name, each in problems if each.severity is Severity.ERROR]:
+        (name, first), request = errors[0], compiled.request
+        forced = replace(request, options=request.options.with_values(request.flags, "skip-checks", ["true"]))
+        others = f" (and {listing([other for other, _ in errors[1:]])})" if errors[1:] else ""
+        fix = f"{first.suggestion}. To roll back anyway, run {render(forced)}"
+        raise refuse(f"The rollback is refused for {name}{others}: {first.message}", first.flag, fix)
     # A revision holds no image IDs, so the nodes cannot confirm that they run the revision's build.
     return replace(warned(checked, problems), unverified=compiled.unverified)
 

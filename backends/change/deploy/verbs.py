@@ -25,6 +25,7 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_name
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import SingleTargetRequest
+from backends.change.service.images import with_restart_warnings
 from backends.change.stack import plan
 from backends.change.stack.compile import remember_deploy
 from backends.change.stack.requests import StackRemove
@@ -106,7 +107,7 @@ VERBS = (
     _verb(StackRollback, rollback.rollback, fetch_inputs=rollback.with_revision, preflight=rollback.preflight),
     _verb(StackStop, operate.stop, undo=lambda request, *_: Undo(StackStart(name=request.name))),
     _verb(StackStart, operate.start, undo=lambda request, *_: Undo(StackStop(name=request.name))),
-    _verb(StackRestart, operate.restart, undo=lambda *_: Undo()),
+    _verb(StackRestart, operate.restart, preflight=with_restart_warnings, undo=lambda *_: Undo()),
     _verb(
         StackImageUpdate,
         operate.update_images,

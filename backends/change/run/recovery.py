@@ -17,6 +17,7 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.line import parse_line
 from backends.change.plan_summary import AtomicSequence, PlanSummary
+from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.run.atomic import AtomicBatch, Part, apply_concurrently, refused, wait_for_network_removal
 from backends.change.run.batch import merge_plans
@@ -37,6 +38,7 @@ from backends.change.run.unfinished import (
     abandoned,
     folder_of,
 )
+from backends.change.service.images import check_images
 from backends.change.service.requests import is_rollback
 from backends.change.spec import Spec, nested
 from backends.change.stack.lock import remove_dead_locks
@@ -286,6 +288,10 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
                 same = digest(current.get("Spec")) == step.before
             if not same:
                 return f"{step.name} was changed again afterwards: a rollback would not restore its earlier version"
+            inspector = Inspector(prepared.snapshot, changer.engine, changer.cluster.engine_at)
+            _, problems = await check_images(prepared.compiled, inspector, restores=True, looks_up=True)
+            if errors := [problem for _, problem in problems if problem.severity is Severity.ERROR]:
+                return f"{step.name} is not rolled back: {format_diagnostic(errors[0])}"
     return ""
 
 

@@ -11,11 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from backends.change.cli.image_reference import name_and_tag, registry_of
 from backends.change.diagnostic import Diagnostic, error, format_diagnostic, warning
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.service.check import checked_service
-from backends.change.service.logins import has_login, registry_in
+from backends.change.service.logins import has_login
 from backends.change.service.registry import LOOKUP_TIMEOUT, LookupFailure, failure_fix, failure_reason, look_up
 from backends.change.service.requests import is_rollback
 from backends.change.spec import Spec, as_object, image_of, nested, replicas
@@ -29,8 +30,8 @@ from backends.state.wording import listing, short_image
 from backends.wire import rfc3339
 
 _CONTAINERS = "/containers/json"
-#: In seconds. A rollback is urgent, so it waits longer for a registry only if a timeout would refuse it.
-_ROLLBACK_TIMEOUT = 5.0
+#: In seconds. A rollback or restart is urgent, so it waits longer for a registry only if a timeout would refuse it.
+_SHORT_TIMEOUT = 5.0
 #: The responses of the nodes by (node ID, API path): ``None`` for a missing image, and no entry if there was no answer.
 _Answers = Mapping[tuple[str, str], Any]
 
@@ -45,6 +46,7 @@ class _ImageUse:
     nodes: Sequence[Node]
     """The nodes on which a new task may start."""
     running: Sequence[Task]
+    """For a new service, the tasks of the removed services that it replaces, as after a rename."""
     failure: BackendError | None
     """The error of the registry lookup; ``None`` if the lookup succeeded or was not needed."""
     includes_manager: bool
@@ -69,7 +71,7 @@ class _ImageUse:
     @property
     def stops_first(self) -> bool:
         order = nested(self.spec, "UpdateConfig", "Order")
-        return bool(self.running) and not self.keeps_tasks and order != "start-first"
+        return bool(self.running) and not self.keeps_tasks and (order != "start-first" or self.before is None)
 
     @property
     def drops_digest(self) -> bool:
@@ -95,6 +97,23 @@ async def with_image_warnings(compiled: Compiled, inspector: Inspector) -> Compi
     return warned(*await check_images(compiled, inspector, restores=is_rollback(compiled.request)))
 
 
+async def with_restart_warnings(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Warns if a restarted task may move to a node that cannot pull its image. Asks each registry once."""
+    idle, recorder = Snapshot(nodes=inspector.snapshot.nodes), Recorder(inspector.engine)
+    specs = (as_object(target.after) for target in compiled.targets if "@" in image_of(target.after))
+    images = [image_of(spec) for spec in specs if len(placement(checked_service(spec).service, idle).fitting) > 1]
+    samples = {registry_of(image): image for image in images}
+    await asyncio.gather(*(look_up(recorder, image, None, _SHORT_TIMEOUT) for image in samples.values()))
+    # The other causes may concern only the sample, or only a lookup without the stored login.
+    failures = {
+        image: failure
+        for image in images
+        if (failure := recorder.unresolved.get(samples[registry_of(image)]))
+        and LookupFailure.of(failure) not in (LookupFailure.DENIED, LookupFailure.MISSING, LookupFailure.OTHER)
+    }
+    return await with_image_warnings(replace(compiled, unresolved=failures), inspector) if failures else compiled
+
+
 def warned(compiled: Compiled, problems: Sequence[tuple[str, Diagnostic]]) -> Compiled:
     """Adds the problems that ``check_images`` has found to a command's warnings."""
     warnings = (f"{name}: {format_diagnostic(problem)}" for name, problem in problems)
@@ -102,13 +121,13 @@ def warned(compiled: Compiled, problems: Sequence[tuple[str, Diagnostic]]) -> Co
 
 
 async def check_images(
-    compiled: Compiled, inspector: Inspector, *, restores: bool = False
+    compiled: Compiled, inspector: Inspector, *, restores: bool = False, looks_up: bool = False
 ) -> tuple[Compiled, list[tuple[str, Diagnostic]]]:
     """Looks on the nodes for the images that have no digest, or whose registry lookup has failed.
 
     Returns ``compiled`` with the results, and each problem with its service's name. An error means that no task can
-    start. Set ``restores`` for a rollback, which has made no lookups. ``dnet-tui rollback`` then looks up the images
-    that a node must pull, and has errors only where it would stop tasks or lose a login.
+    start. Set ``restores`` for a rollback, which has errors only where it would stop tasks or lose a login. With
+    ``looks_up``, the registries are asked for the images that a node must pull.
     """
     snapshot, uses = inspector.snapshot, await _uses(compiled, inspector, restores)
     paths: dict[str, set[str]] = {}
@@ -118,7 +137,7 @@ async def check_images(
         for task in use.tasks_to_compare:
             paths.setdefault(task.node_id, set()).update((use.path, _CONTAINERS))
     answers = await query_nodes(paths, inspector.read)
-    uses = await _looked_up(uses, answers, inspector) if restores and not compiled.request.is_docker else uses
+    uses = await _looked_up(uses, answers, inspector) if looks_up else uses
 
     problems, unknown = list[tuple[str, Diagnostic]](), list[tuple[str, str]]()
     verified, outdated = set[str](), list[str]()
@@ -155,6 +174,9 @@ async def _uses(compiled: Compiled, inspector: Inspector, restores: bool) -> lis
     for task in inspector.snapshot.tasks.values():
         if task.state == task.desired_state == "running":
             running.setdefault(task.service_id, []).append(task)
+    removed = [
+        task for step in compiled.writes if step.method == "DELETE" for task in running.get(step.parsed.name, ())
+    ]
     uses, idle, failures = [], Snapshot(nodes=inspector.snapshot.nodes), compiled.unresolved
     for id, spec, before, headers in services:
         image = image_of(spec)
@@ -167,7 +189,9 @@ async def _uses(compiled: Compiled, inspector: Inspector, restores: bool) -> lis
         ):
             nodes = placement(checked_service(spec).service, idle).fitting
             includes_manager = any(node.id == inspector.snapshot.node_id for node in nodes)
-            uses.append(_ImageUse(spec, before, headers, nodes, running.get(id, ()), failure, includes_manager))
+            replaced = [task for task in removed if name_and_tag(task.image)[0] == name_and_tag(image)[0]]
+            tasks = running.get(id, []) if id else replaced
+            uses.append(_ImageUse(spec, before, headers, nodes, tasks, failure, includes_manager))
     return uses
 
 
@@ -184,7 +208,7 @@ async def _looked_up(uses: Sequence[_ImageUse], answers: _Answers, inspector: In
         and (use.lacking(answers) or ("@" in use.image and any((n.id, use.path) not in answers for n in use.nodes)))
     }
     may_refuse = any(use.stops_first and len(use.lacking(answers)) == len(use.nodes) for use in uses)
-    timeout = LOOKUP_TIMEOUT if may_refuse else _ROLLBACK_TIMEOUT
+    timeout = LOOKUP_TIMEOUT if may_refuse else _SHORT_TIMEOUT
     await asyncio.gather(*(look_up(recorder, image, headers, timeout) for image, headers in pulled.items()))
     return [replace(use, failure=recorder.unresolved.get(use.image)) for use in uses]
 
@@ -237,10 +261,8 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool)
         why = "that needs the service's stored login, which cannot be checked"
         yield from _unchecked_pull(use, lacking, why, compiled)
         return
-    sends_login, old = (
-        has_login(use.headers) or compiled.request.options.flag("with-registry-auth"),
-        image_of(use.before),
-    )
+    sends_login = has_login(use.headers) or compiled.request.options.flag("with-registry-auth")
+    old = image_of(use.before) or next((task.image for task in use.running), "")
     is_nowhere, had_digest = len(lacking) == len(use.nodes), "@" in old
     if not lacking and not had_digest and cause not in (LookupFailure.DENIED, LookupFailure.MISSING):
         return
@@ -260,7 +282,7 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool)
         harm = "go down" if len(use.running) == 1 else "lose replicas"
         message = f"the service {'will' if is_nowhere else 'may'} {harm} unless a pull succeeds, because {message}"
     # Other nodes may have a login or a route that the lookup lacked. A digest shows that the lookup used to work.
-    has_worked = had_digest and registry_in(use.before) == registry_in(use.spec)
+    has_worked = had_digest and registry_of(old) == registry_of(use.image)
     is_outage = use.stops_first and (has_worked or use.includes_manager)
     # A rate limit applies to a login, or else to an address. A stored login may have pulls left.
     is_anonymous = has_worked or not use.uses_stored_login
@@ -270,6 +292,7 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool)
         LookupFailure.DENIED: not use.uses_stored_login,
         LookupFailure.RATE_LIMIT: use.stops_first and shares_limit,
         LookupFailure.OUTAGE: is_outage,
+        LookupFailure.NO_REGISTRY: is_outage,
         LookupFailure.CERTIFICATE: is_outage,
         LookupFailure.OTHER: False,  # a proxy in front of the engine may have refused only the lookup
     }[cause]

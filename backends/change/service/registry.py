@@ -24,7 +24,12 @@ class LookupFailure(Enum):
     """
 
     RATE_LIMIT = r"toomanyrequests|too many requests|rate limit|(?:HTTP|status:?) 429"
-    DENIED = r"denied:|access denied|unauthorized|no basic auth credentials|insufficient_scope|: 403 Forbidden"
+    DENIED = (
+        r"denied:|access denied|unauthorized|no basic auth credentials|insufficient_scope"
+        r"|: 403 Forbidden|HTTP 403 response body"
+    )
+    NO_REGISTRY = r"HTTP 404 response body|^unknown:\s*(?:404 |<|$)"
+    """A reverse proxy responds in place of a registry that is down."""
     MISSING = r"manifest unknown|name unknown|no such manifest|: not found"
     CERTIFICATE = r"x509:"
     OUTAGE = r"dial tcp|read tcp|timeout\b|deadline exceeded|\bEOF\b|(?:HTTP|status|:) 5\d\d\b"
@@ -46,6 +51,7 @@ def failure_reason(image: str, error: BackendError, *, sends_login: bool) -> str
     return {
         LookupFailure.RATE_LIMIT: f"the rate limit of {registry} is reached",
         LookupFailure.DENIED: f"{registry} denies access {access}, or has no such repository",
+        LookupFailure.NO_REGISTRY: f"{registry} responds with an error page instead of the registry API",
         LookupFailure.MISSING: f"{registry} has no such image",
         LookupFailure.CERTIFICATE: f"the certificate of {registry} is not valid ({text.partition('x509: ')[2][:80]})",
         LookupFailure.OUTAGE: f"{registry} cannot be reached ({detail})",

@@ -19,6 +19,7 @@ from urllib.parse import parse_qsl, unquote
 from backends import folders
 from backends.api import Json
 from backends.change.cli import value_types as types
+from backends.change.cli.credentials import helper_error
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.image_reference import with_tag
@@ -248,6 +249,8 @@ async def intercept(
     lines = "\n".join(line for line in result.stderr.splitlines() if not line.startswith(_IGNORED_LINES))
     lines = LOG_LINE.sub(r"\n\2\n", lines)
     cli_messages = [text for text in dict.fromkeys(" ".join(t.split()) for t in re.split(r"\n\s*\n", lines)) if text]
+    if result.code and (helper := re.search(r'"(docker-credential-\S+)": executable file not found', lines)):
+        raise helper_error(helper[1], "a registry", "is not installed")
     if result.code:
         raise BadCommand(locate(" ".join(cli_messages) or f"docker exited with code {result.code}"))
     # The CLI's warning about a failed lookup does not name the cause.

@@ -27,6 +27,8 @@ CAUSES = {
     "a.test cannot be reached (502 Bad Gateway)": ApiError("HEAD /v2/app/manifests/1: 502 Bad Gateway", status=500),
     "a.test cannot be reached (connection refused)": DOWN,
     "the rate limit of a.test is reached": ApiError("toomanyrequests: pull rate limit reached", status=500),
+    "a.test responds with an error page": ApiError("unknown: 404 page not found\n", status=500),
+    "instead of the registry API": ApiError("error parsing HTTP 404 response body: invalid character", status=500),
     "a.test denies access without a login": DENIED,
     "a.test cannot be reached (no response in time)": TimedOut("The engine did not respond."),
 }
@@ -193,7 +195,7 @@ async def test_a_login_does_not_follow_a_service_to_another_registry(scene):
 async def test_a_credential_helper_gets_the_environment_but_a_service_does_not(scene, tmp_path, tls):
     helper = tmp_path / "docker-credential-mock"
     variables = {"VAULT_TOKEN": "token", "DOCKER_HOST": f"unix://{tmp_path}/none", "DOCKER_CONFIG": str(tmp_path)}
-    variables |= {**tls, "DOCKER_API_VERSION": "1.44", **scene.env.environ}
+    variables |= {**tls, "DOCKER_API_VERSION": "1.41", **scene.env.environ}
     values = " ".join(f"${name}" for name in variables)
     helper.write_text(f"""#!/bin/sh\nprintf '{{"Username":"ci","Secret":"%s"}}' "{values}"\n""")
     helper.chmod(0o755)
@@ -208,10 +210,10 @@ async def test_a_credential_helper_gets_the_environment_but_a_service_does_not(s
 
 @needs_compose
 async def test_a_file_can_use_dockers_connection_variables(scene):
-    scene.env.environ.update(DOCKER_API_VERSION="1.44", DOCKER_TLS_VERIFY="1")
+    scene.env.environ.update(DOCKER_API_VERSION="1.41", DOCKER_TLS_VERIFY="1")
     scene.write(A, V="${DOCKER_API_VERSION} ${DOCKER_TLS_VERIFY}")
     for line in (DEPLOY, "stack deploy -c compose.yaml"):
-        assert (await scene.plan(line)).compiled.writes[-1].body["TaskTemplate"]["ContainerSpec"]["Env"] == ["V=1.44 1"]
+        assert (await scene.plan(line)).compiled.writes[-1].body["TaskTemplate"]["ContainerSpec"]["Env"] == ["V=1.41 1"]
     scene.env.environ["DOCKER_API_VERSION"] = "1.24"
     assert "@" in image_of((await scene.plan()).compiled.writes[-1].body)
 
@@ -226,8 +228,8 @@ async def test_a_rollback_does_not_stop_tasks_for_an_image_that_cannot_be_pulled
     for cause, scene.failure in CAUSES.items():
         if scene.failure is not DENIED:  # the stored login may work
             (error,) = await scene.plan(ROLLBACK)
-            assert (cause in error.message, "--skip-checks" in error.suggestion) == (True, True)
-    assert image_of((await scene.plan(f"{ROLLBACK} --skip-checks")).compiled.writes[-1].body) == first
+            assert (cause in error.message, "refused" in error.message) == (True, True)
+    assert image_of((await scene.plan(error.suggestion.rpartition("run ")[2])).compiled.writes[-1].body) == first
 
 
 @needs_compose
@@ -264,3 +266,43 @@ async def test_a_pull_that_was_not_checked_is_named(scene):
         scene.images.pop(first, None)
     routine = said(await scene.plan("service update --image a.test/app:3 s_web"))
     assert ("stored login" in routine, "will go down" in routine) == (True, False)
+
+
+@needs_compose
+async def test_a_renamed_service_is_not_pruned_while_its_successor_cannot_start(scene):
+    await scene.start(A)
+    scene.failure = DOWN
+    scene.write(A, names=["www"])
+    assert "go down" not in said(await scene.plan())
+    assert "will go down" in (await scene.plan(f"{DEPLOY} --prune"))[0].message
+
+
+@needs_compose
+async def test_a_restart_warns_if_a_task_may_move_to_a_node_that_cannot_pull(scene):
+    await scene.start(A)
+    scene.failure = DOWN
+    assert ("go down" in said(await scene.plan("dnet-tui restart s")), scene.lookups) == (False, [])
+    unpin = f"service update --constraint-rm node.id=={scene.shop.harness.cluster.snapshot.node_id} s_web"
+    assert (await scene.shop.apply(await scene.plan(unpin))).ok
+    scene.images.clear()
+    for scene.failure in (None, DENIED, DOWN):
+        warns = "go down" in said(await scene.plan("dnet-tui restart s"))
+        assert (warns, len(scene.lookups)) == (scene.failure is DOWN, 1)
+
+
+@needs_compose
+async def test_an_image_update_says_that_it_has_not_checked_the_stored_login(scene):
+    await scene.start(A, f"{DEPLOY} --resolve-image never")
+    assert "stored login" in said(await scene.plan("dnet-tui update-images s"))
+    assert "stored login" not in said(await scene.plan("dnet-tui update-images --with-registry-auth s"))
+
+
+@needs_compose
+async def test_a_missing_credential_helper_is_named(scene):
+    cli = scene.shop.folder / "docker"
+    error = 'error getting credentials - err: exec: "docker-credential-gone": executable file not found in $PATH'
+    cli.write_text(f"#!/bin/sh\necho '{error}' >&2; exit 1\n")
+    cli.chmod(0o755)
+    scene.write(A)
+    (refusal,) = await scene.plan("stack deploy -c compose.yaml --with-registry-auth")
+    assert ("docker-credential-gone" in refusal.message, "credsStore" in refusal.suggestion) == (True, True)

@@ -36,7 +36,7 @@ async def test_a_loopback_port_needs_a_yes_until_it_is_open(shop, command):
     write(shop, {"ports": ports})
     plan = await shop.send(f"{command} s")
     fixed = ["7001/tcp", "7002/udp", "7003/tcp", "7004/tcp", "7008/tcp", "7009/tcp"]
-    assert opened(plan) == [*fixed, "0:5/tcp"]
+    assert opened(plan) == ["0:5/tcp", *fixed]
     assert plan.verdict is ConfirmationLevel.ASK
     assert "to the network: Swarm ignores the loopback address that the file sets for s_web" in plan.main[0]
     write(shop, {"ports": [*ports, "127.0.0.1:7007:7"]})
