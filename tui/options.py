@@ -11,7 +11,7 @@ import sys
 from backends import folders
 from tui import tabs
 
-VERSION = "0.17.1"
+VERSION = "0.17.2"
 
 
 PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
