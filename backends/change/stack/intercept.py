@@ -116,7 +116,7 @@ def _connection_flags(socket: Path, env: CommandEnvironment) -> list[str]:
     """
     if not (env.environ.get("DOCKER_TLS") or env.environ.get("DOCKER_TLS_VERIFY")):
         return [f"--host=unix://{socket}"]
-    config = docker_config.folder(env.environ, Path(env.environ.get("HOME") or folders.home())) / "config.json"
+    config = docker_config.folder(env.environ, Path(folders.home(env.environ))) / "config.json"
     socket.with_name(config.name).symlink_to(env.absolute(str(config)))
     context = socket.parent / "contexts" / "meta" / hashlib.sha256(_CONTEXT.encode()).hexdigest()
     context.mkdir(parents=True)
