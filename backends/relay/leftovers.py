@@ -1,4 +1,4 @@
-"""Finds and removes the services, configs and networks that dnet-tui's relay service has left behind.
+"""Finds and removes the Docker objects that dnet-tui's relay service has left behind.
 
 The relay service is a temporary swarm service that dnet-tui uses instead of SSH to reach nodes.
 """
@@ -93,6 +93,21 @@ async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject
         deleted += await asyncio.gather(*(delete(item) for item in objects if item.collection == collection))
     # The engine also reports an error if the relay container is removing the same network at that moment.
     return [] if all(deleted) else [item for item in await find(engine) if item.run in runs]
+
+
+async def remove_orphans(node: Engine, manager: Engine) -> None:
+    """Removes a node's stopped containers of relay services that no longer exist. Raises ``BackendError``.
+
+    Swarm can forget a task's container if the service is removed while the node's engine restarts.
+    """
+    stopped = await _list(node, "containers/json", label=[RUN_LABEL], status=["created", "exited", "dead"])
+    existing = {item.name for item in await find(manager)} if stopped else set()
+    for container in stopped:
+        labels = as_object(container.get("Labels"))
+        service = labels.get("com.docker.swarm.service.name", "")
+        if is_relay(service, labels) and service not in existing:
+            with contextlib.suppress(ApiError):  # Swarm may be removing it too
+                await node.call("DELETE", f"/containers/{container['Id']}", params={"v": "1"})
 
 
 def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: bool | None, now: float) -> bool:

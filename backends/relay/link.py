@@ -31,7 +31,7 @@ from backends.change.spec import as_object
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable, WrongEngine
 from backends.model import EngineInfo, Key, Kind, Node
 from backends.probe import helper
-from backends.relay import specs
+from backends.relay import leftovers, specs
 from backends.relay.hub import Hub
 from backends.relay.tunnel import PACKET
 from backends.ssh.channels import CHANNEL_TIMEOUT, TcpChannel, channel_options
@@ -152,6 +152,11 @@ class RelayNodeLink(NodeLink):
         async with self._starting:
             engine = await self._verified_engine()
         return str(as_object(await engine.inspect(Key(Kind.IMAGE, f"{self._node.id}/{image}"))).get("Id") or "")
+
+    async def remove_orphans(self, manager: Engine) -> None:
+        async with self._starting:
+            engine = await self._verified_engine()
+        await leftovers.remove_orphans(engine, manager)
 
     def abort(self) -> None:
         """Drops the connection to the node. The swarm task at the other end then exits.

@@ -239,6 +239,8 @@ class RelayProvider(LinkProvider):
         link = RelayNodeLink(node, connection, self._engine_for, labels, None if route is Route.HOST else start_hub)
         if "@" in image:
             run.spawn(note_image_id())
+        if self.policy.sweep:
+            run.spawn(link.remove_orphans(run.engine))
         return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")
 
     async def run_for(self, node_id: str) -> tuple[Node, RelayRun]:

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 
 import pytest
 
-from backends.model.relay import NAME_PREFIX
+from backends.model.relay import NAME_PREFIX, RUN_LABEL
 from tests.contract.conftest import over_tcp
 from tests.lab import sample
 from tests.lab.engine_api import TIMEOUT, wait_for
@@ -235,6 +235,23 @@ def test_access_ends_with_a_fault_and_returns_after_it(swarm: Lab, fault: str, r
         timed("one service for each node", lambda: len(relay_services(swarm)) == len(workers), since)
         follower.quit()
     assert_nothing_added(swarm, before)
+
+
+def test_a_container_that_swarm_has_forgotten_is_removed(swarm: Lab) -> None:
+    def plant(node: LabNode, service: str) -> None:
+        labels = (f"--label={RUN_LABEL}=gone", f"--label=com.docker.swarm.service.name={service}")
+        node.docker("run", f"--name={service}", "--network=none", "--entrypoint=true", *labels, BOX)
+
+    plant(swarm.nodes["old"], "foreign")
+    before = inventory(swarm)
+    for name in WORKERS:
+        plant(swarm.nodes[name], f"{NAME_PREFIX}gone-1")
+    forgotten = inventory(swarm) - before
+    with following(swarm) as follower:
+        timed("removed", lambda: not inventory(swarm) & forgotten)
+        follower.quit()
+    assert_nothing_added(swarm, before)
+    assert swarm.nodes["old"].docker("rm", "foreign").strip() == "foreign"
 
 
 @overlay_is_slow
