@@ -364,6 +364,22 @@ async def test_faults_only_can_be_switched() -> None:
         assert (s.table.shown, s.table.total) == (1, 2)
 
 
+async def test_a_half_typed_filter_does_not_move_the_cursor_for_good() -> None:
+    async with stage(World(*names(5))) as s:
+
+        def show(digits: str) -> None:
+            s.table.filter_by(lambda row, ctx: row.name[-1] in digits, digits)
+
+        for digits in ("3", "", "0123"):
+            show(digits)
+        assert s.table.cursor_row.name == "thing00000"
+        # WHEN the user selects another row meanwhile THEN that one stays selected
+        show("23")
+        s.table.move("down")
+        show("0123")
+        assert s.table.cursor_row.name == "thing00003"
+
+
 async def test_the_cursor_is_seen_when_a_filter_ends() -> None:
     # GIVEN a long list that a filter reduced to a row near its end
     world = World(*names(40))

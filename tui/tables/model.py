@@ -65,6 +65,11 @@ class TableModel(Generic[R]):
 
         As soon as the table shows rows again, that row is reselected if it is one of them.
         """
+        self._displaced: dict[Key | None, Key | None] = {}
+        """Maps the row to which the filter has moved the cursor to the row that the user had selected.
+
+        A half-typed filter can hide that row: ``no`` matches other rows than ``node=w1``.
+        """
         self.marks: dict[Key, None] = {}
         """Keys of the rows that the user has marked for a bulk action, in the order they were marked."""
         self.marks_lost = False
@@ -269,10 +274,15 @@ class TableModel(Generic[R]):
         self.predicate = predicate
         if predicate is not None and self.lost is not None and self.lost[0] not in self.rows:
             self.lost = None  # the user is searching for another row
-        if not narrower or self.ctx is None:
-            return self._refilter()
-        rows, ctx = self.rows, self.ctx
-        return self._set_order([entry for entry in self._ranks if self._shows(rows[entry[-1]], ctx)], by_user=True)
+        chosen, rows, ctx = self._displaced.get(self.cursor, self.cursor), self.rows, self.ctx
+        if not narrower or ctx is None:
+            changed = self._refilter()
+        else:
+            changed = self._set_order([one for one in self._ranks if self._shows(rows[one[-1]], ctx)], by_user=True)
+        if predicate is not None and self.cursor is not None and chosen in self._rank_of:
+            self.cursor = chosen
+        self._displaced = {} if predicate is None else {self.cursor: chosen}
+        return changed
 
     def faults_only(self, on: bool) -> bool:
         """Sets whether only rows with a problem are shown. Returns whether the visible rows changed."""
