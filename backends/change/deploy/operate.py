@@ -10,7 +10,7 @@ from dataclasses import replace
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.deploy.requests import StackImageUpdate, StackRestart, StackStart, StackStop
-from backends.change.service.compile import auth_headers, platforms_of
+from backends.change.service.compile import platforms_of
 from backends.change.service.logins import has_login
 from backends.change.service.registry import failure_reason, look_up
 from backends.change.spec import Spec, as_object, ensure_dict, image_of, nested, replicas
@@ -128,7 +128,7 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
         if names or len(failures) == len(manifests):
             raise BackendError(f"The registry could not be queried for {listing(failures)}: {reason}.")
         recorder.warnings.append(f"{tag} is not updated, because its registry could not be queried: {reason}.")
-    private: list[str] = []
+    private, sends_login = list[str](), request.options.flag("with-registry-auth")
     for name, tag in tags.items():
         service, manifest = state.services[name], as_object(manifests[tag])
         digest = nested(manifest, "Descriptor", "digest")
@@ -136,9 +136,9 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
             after = copy.deepcopy(service["Spec"])
             after["TaskTemplate"]["ContainerSpec"]["Image"] = f"{tag}@{digest}"
             ensure_dict(after["TaskTemplate"], "Placement")["Platforms"] = platforms_of(manifest)
-            recorder.update("service", service, after, name, None, await auth_headers(tag, request.options, env))
+            recorder.update("service", service, after, name, None, logins[tag] if sends_login else None)
             private += [name] if has_login(logins[tag]) else []
-    if private and not request.options.flag("with-registry-auth"):
+    if private and not sends_login:
         recorder.warnings.append(
             f"The nodes pull for {listing(private)} with the stored login, which cannot be checked. If it has expired, "
             "tasks stay down; to replace it with yours, add --with-registry-auth."

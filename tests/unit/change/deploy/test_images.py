@@ -294,7 +294,10 @@ async def test_a_restart_warns_if_a_task_may_move_to_a_node_that_cannot_pull(sce
 async def test_an_image_update_says_that_it_has_not_checked_the_stored_login(scene):
     await scene.start(A, f"{DEPLOY} --resolve-image never")
     assert "stored login" in said(await scene.plan("dnet-tui update-images s"))
-    assert "stored login" not in said(await scene.plan("dnet-tui update-images --with-registry-auth s"))
+    asked = []
+    scene.env = replace(scene.env, credentials=lambda image: asked.append(image) or login(image))
+    renewed = await scene.plan("dnet-tui update-images --with-registry-auth s")
+    assert ("stored login" in said(renewed), auth(renewed), asked) == (False, login(A), [A])
 
 
 @needs_compose
